@@ -55,6 +55,20 @@ function token(sub) {
 }
 
 describe("HyrouteObject", { concurrency: 6 }, () => {
+  // This test starts first, because it may wait a minute for a retry.
+  it("is restarted by its alarm to send and expire stored messages", async (t) => {
+    const site = await start(t);
+    await site.post("object-a", identify);
+    await site.node.kill();
+    const large = "x".repeat(3_000_000);
+    await site.post("object-a", { do: "post", to: address("bob"), value: large, ...patient });
+    await site.post("object-a", { do: "post", to: address("nobody"), value: "brief", deadline: 3000 });
+    await site.post("object-a", { do: "evict" });
+    await site.node.start();
+    assert.ok((await receive(await site.client({ name: "bob" })))[0] === large);
+    await site.workerd.prints(/brief was rejected/);
+  });
+
   it("writes 3 rows for a lone request and its reply", async (t) => {
     const site = await start(t);
     const takeRows = () => site.post("rows", {});
@@ -156,19 +170,6 @@ describe("HyrouteObject", { concurrency: 6 }, () => {
     assert.equal(String((await once(socket, "message"))[0]), "hello to 1");
     socket.terminate();
     assert.equal(await ask(me, "still here"), "still here");
-  });
-
-  it("is restarted by its alarm to send and expire stored messages", async (t) => {
-    const site = await start(t);
-    await site.post("object-a", identify);
-    await site.node.kill();
-    const large = "x".repeat(3_000_000);
-    await site.post("object-a", { do: "post", to: address("bob"), value: large, ...patient });
-    await site.post("object-a", { do: "post", to: address("nobody"), value: "brief", deadline: 3000 });
-    await site.post("object-a", { do: "evict" });
-    await site.node.start();
-    assert.ok((await receive(await site.client({ name: "bob" })))[0] === large);
-    await site.workerd.prints(/brief was rejected/);
   });
 
   it("leaves the alarm and deleteAll to the application, and can be destroyed", async (t) => {

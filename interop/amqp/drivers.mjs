@@ -1,18 +1,15 @@
 // One interface to five AMQP clients. Each runs in a driver program with one connection, which reads a JSON command
 // per line and answers {value} or {error, kind}. `kind` is the AMQP error condition, or the JMS exception.
 import { isLong } from "../../internal/testbed/tier.mjs";
-import { java, path, python, run, start } from "./programs.mjs";
+import { java, path, python, start } from "./programs.mjs";
 
 const commands = {
   jakarta: () => java("jakarta", "Driver"),
   javax: () => java("javax", "Driver"),
   rhea: () => [process.execPath, path("rhea-driver.mjs")],
   proton: () => [python, path("proton_driver.py")],
-  async "go-amqp"() {
-    const program = path("../../bin/goamqp-driver");
-    await run("go", ["build", "-o", program, "."], { cwd: path("goamqp") });
-    return [program];
-  },
+  // Go caches the program, which ends with its input. Test files that run side by side could not build into one path.
+  "go-amqp": () => ["go", "run", "-C", path("goamqp"), "."],
 };
 
 /** @typedef {{capability?: string, dynamic?: boolean, mode?: "copy" | "move"}} Terminus */
@@ -28,7 +25,7 @@ export const isJms = (name) => name === "jakarta" || name === "javax";
 
 /** @param {string} name */
 export async function startClient(name) {
-  const program = start(await commands[name]());
+  const program = start(commands[name]());
   let links = 0;
 
   /** @param {object} command */
