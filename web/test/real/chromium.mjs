@@ -1,7 +1,10 @@
 // A real Chromium.
 import { existsSync } from "node:fs";
+import { createRequire } from "node:module";
 import { delimiter, join } from "node:path";
-import { chromium } from "playwright-core";
+
+// Playwright takes a second to load, so a file whose tests are all skipped does without it. `import` takes longer.
+const chromium = () => createRequire(import.meta.url)("playwright-core").chromium;
 
 // Chromium loads the address bar's pop-ups for every window, which costs a second of processor time for each context.
 const addressBar = ["WebUIOmniboxPopup", "WebUIOmniboxAimPopup"];
@@ -32,18 +35,19 @@ function executable() {
 
 /** Starts Chromium with a profile of its own, and with `more` arguments, `without` some of those that Playwright gives. */
 export function browser(more = [], without = []) {
-  return chromium.launch(launchOptions(more, without));
+  // A spare renderer serves only the last context, so each new context would start one in vain.
+  return chromium().launch(launchOptions([`${disableFeatures},SpareRendererForSitePerProcess`, ...more], without));
 }
 
 /** Starts Chromium with its profile in `folder`. Unlike the private contexts of `browser`, it caches on disk. */
 export function browserWithProfile(folder) {
-  return chromium.launchPersistentContext(folder, launchOptions([], []));
+  return chromium().launchPersistentContext(folder, launchOptions([], []));
 }
 
 /** Starts Chromium with an unpacked extension, whose content scripts run only in a stored profile. */
 export function browserWithExtension(extension, profile) {
   const options = launchOptions([`--load-extension=${extension}`], ["--disable-extensions"]);
-  return chromium.launchPersistentContext(profile, options);
+  return chromium().launchPersistentContext(profile, options);
 }
 
 export function launchOptions(more, without) {

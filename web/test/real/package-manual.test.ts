@@ -16,6 +16,20 @@ function brokenLinks(file: string, text: string): string[] {
   return targets.filter((target) => !files.includes(target)).map((target) => `${file}: ${target}`);
 }
 
+test("each file that the package loads when it is needed is in it", () => {
+  const code = files
+    .filter((name) => name.endsWith(".js"))
+    .map(read)
+    .join("\n");
+  const loaded = [...code.matchAll(/"\.\/([\w-]+\.js)"/g)].map(([, name]) => `dist/${name!}`);
+  assert.ok(loaded.length > 1);
+  const documented = ["dist/hyroute.js", "dist/stay.js", "dist/hyroute.wasm"];
+  assert.deepEqual(
+    [...loaded, ...documented].filter((name) => !files.includes(name)),
+    [],
+  );
+});
+
 test("a doc comment names a page only as a link to the packed manual", () => {
   const problems: string[] = [];
   for (const file of files.filter((name) => name.endsWith(".d.ts"))) {
