@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { browser } from "./chromium.mjs";
 import { firefox } from "./firefox.mjs";
+import { poll } from "./poll.mjs";
 import { stage } from "./stage.mjs";
 
 let set;
@@ -52,7 +53,7 @@ const post = (page, to, from, last) =>
   );
 
 /** Says by what path the messages to an address go now. */
-const goes = (page, to, path) => page.waitForFunction(async ([t, p]) => (await me.explain(t)).path === p, [to, path]);
+const goes = (page, to, path) => poll(page, async ([t, p]) => (await me.explain(t)).path === p, [to, path]);
 
 /** So many states are stored. */
 const finals = (page) =>
@@ -312,11 +313,11 @@ test("a runtime whose lock is stolen is over", async () => {
       const { held } = await navigator.locks.query();
       void navigator.locks.request(held.find((lock) => lock.name.startsWith(start)).name, { steal: true }, () => new Promise(() => {})).catch(() => undefined);
     }, name);
-    const sent = await page.waitForFunction(async (to) => {
+    const sent = await poll(page, async (to) => {
       const result = await told(me.send(to, 1, { deadline: 100 }));
       return result.code === "superseded" && result;
     }, address.replace(/[^/]+$/, "nobody"));
-    assert.equal((await sent.jsonValue()).code, "superseded");
+    assert.equal(sent.code, "superseded");
   }
 });
 

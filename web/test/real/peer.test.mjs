@@ -1,6 +1,7 @@
 // Peer connections in Chromium: when one is made, moved to other paths, and gone.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
+import { poll } from "./poll.mjs";
 import { stage } from "./stage.mjs";
 
 let here;
@@ -73,7 +74,7 @@ for (const side of ["made the offer", "answered it"]) {
     }
     await goesDirect(other, await other.evaluate(() => got.length));
     // The browser counts what the new pair of candidates carried about once a second.
-    await mover.waitForFunction(async () => {
+    await poll(mover, async () => {
       const { sessions, peers } = await me.stats();
       return sessions[0].acknowledged > 10 && peers[0].bytesSent > 0;
     });
