@@ -25,7 +25,7 @@ const source = join(root, "e2e/package/frameworks");
 const manual = readFileSync(join(root, "docs/frameworks.md"), "utf8");
 const types = { ".html": "text/html", ".js": "text/javascript", ".wasm": "application/wasm" };
 
-describe("frameworks", { ...long, concurrency: 2, timeout: 900_000 }, async () => {
+describe("frameworks", { ...long, concurrency: 2, timeout: 600_000 }, async () => {
   // The frameworks are installed once, and found in the parent of each project.
   const [withTarball] = await Promise.all([installTarball("installed"), installLocked(source)]);
   symlinkSync(join(source, "node_modules"), join(workspace, "node_modules"));
