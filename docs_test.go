@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // A link that leads nowhere tells a reader that nobody reads these pages.
@@ -79,6 +81,7 @@ func TestIndexNamesEveryPage(t *testing.T) {
 
 // The program in README is the first that people copy.
 func TestReadmeProgramCompiles(t *testing.T) {
+	tier.Integration(t)
 	readme := read(t, "README.md")
 	program := regexp.MustCompile("(?s)```go\n(package main\n.*?)```").FindSubmatch(readme)
 	if program == nil {

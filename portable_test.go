@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // These start browsers in network namespaces.
@@ -21,9 +23,7 @@ func (f importerFunc) Import(path string) (*types.Package, error) { return f(pat
 
 // This reads the source, because go vet would compile all dependencies for each system, which takes minutes.
 func TestCodeAndTestsTypeCheckOnOtherSystems(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	tier.Integration(t)
 	arguments := []string{"-test"}
 	for importPath := range listPackages(t, "linux", "amd64", "./...") {
 		if name, ok := ours(importPath); ok && !slices.Contains(linuxOnly, strings.Split(name, "/")[0]) {

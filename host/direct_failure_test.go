@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/turn"
 )
 
@@ -35,14 +36,16 @@ func TestAFailedDirectConnectionIsExplained(t *testing.T) {
 		"refused": {{}, {NoDirect: true}},
 		"no-turn": {{TURNOnly: true}, {}},
 	} {
-		if cause == "no-turn" && testing.Short() {
-			continue // it takes the 15 s of an attempt
-		}
-		n := startNode(t)
-		x, told := explainDirect(t, n.connect(t, options[0]), n.connect(t, options[1]))
-		if told == nil || told.Cause != cause || x.Failure == nil || *x.Failure != *told || x.Path != Relay {
-			t.Errorf("%s: the event has %+v, and Explain %+v", cause, told, x)
-		}
+		t.Run(cause, func(t *testing.T) {
+			if cause == "no-turn" {
+				tier.Integration(t) // it takes the 15 s of an attempt
+			}
+			n := startNode(t)
+			x, told := explainDirect(t, n.connect(t, options[0]), n.connect(t, options[1]))
+			if told == nil || told.Cause != cause || x.Failure == nil || *x.Failure != *told || x.Path != Relay {
+				t.Errorf("%s: the event has %+v, and Explain %+v", cause, told, x)
+			}
+		})
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hyroute/hyroute/host/machine"
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/scenarios/corpus"
 )
@@ -39,6 +40,7 @@ func (n *testNode) two(t *testing.T, o Options) (alice, bob *Runtime) {
 }
 
 func TestValuesArriveAsTheyWere(t *testing.T) {
+	tier.Integration(t)
 	machines(t, func(t *testing.T, o Options) {
 		alice, bob := two(t, o)
 		ctx := testContext(t)

@@ -5,13 +5,15 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // TestFullDiskClosesTheRuntime: a Step that can not be stored has no effect, and says why. When there is room again, the next life goes on.
 func TestFullDiskClosesTheRuntime(t *testing.T) {
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=256k"); err != nil {
-		t.Skipf("needs to mount a small disk: %v", err)
+		tier.Unsupported(t, "needs to mount a small disk: %v", err)
 	}
 	t.Cleanup(func() { syscall.Unmount(dir, 0) })
 	n := startNode(t)

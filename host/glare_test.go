@@ -10,9 +10,6 @@ import (
 // nothing is lost. The world does the same with 200 orders of arrival.
 func TestSimultaneousOffersLeaveOneConnection(t *testing.T) {
 	rounds := 20
-	if testing.Short() {
-		rounds = 5
-	}
 	machines(t, func(t *testing.T, o Options) {
 		n := startNode(t)
 		for range rounds {

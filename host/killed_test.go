@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/scenarios/history"
 )
 
@@ -94,10 +95,8 @@ func (p *process) kill() {
 // the next life. Nothing is lost, repeated or reordered but the message that a listener had in hand, and nobody is told of a
 // session-reset or a gap: for the sessions nothing happened.
 func TestKilledInMidTraffic(t *testing.T) {
+	tier.Integration(t)
 	kills := 40
-	if testing.Short() {
-		kills = 8
-	}
 	for _, direct := range []bool{false, true} {
 		t.Run(fmt.Sprintf("linked, direct %v", direct), func(t *testing.T) { killAgainAndAgain(t, kills, life{Direct: direct}) })
 	}
@@ -113,7 +112,7 @@ func TestKilledInMidTraffic(t *testing.T) {
 func killAgainAndAgain(t *testing.T, kills int, kind life) {
 	n := startNode(t)
 	dir := t.TempDir()
-	seed := uint64(time.Now().UnixNano())
+	seed := uint64(tier.FirstSeed())
 	chance := rand.New(rand.NewPCG(seed, 1))
 	t.Logf("seed %d, logs in %s", seed, dir)
 	lives := map[string]life{}

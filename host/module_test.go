@@ -8,6 +8,7 @@ import (
 
 	"github.com/hyroute/hyroute/host/machine"
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/engine"
 	source "github.com/hyroute/hyroute/wasm/module"
 )
@@ -56,9 +57,7 @@ var build = sync.OnceValues(func() ([]byte, error) {
 // module is hyroute.wasm, built once for all tests.
 func module(t *testing.T) []byte {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("the module is built and compiled in the long tests only")
-	}
+	tier.Integration(t)
 	b, err := build()
 	if err != nil {
 		t.Fatal(err)

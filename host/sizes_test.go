@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // joined makes two runtimes at a node, and sends until messages go by the path wanted.
@@ -47,6 +49,7 @@ func paths(t *testing.T, test func(t *testing.T, o Options, path Path)) {
 
 // TestMessagesOfAllSizesArriveUnchanged sends bytes of all sizes, which arrive as they left, and text that is longer in bytes than in characters.
 func TestMessagesOfAllSizesArriveUnchanged(t *testing.T) {
+	tier.Integration(t)
 	paths(t, func(t *testing.T, o Options, path Path) {
 		ctx := testContext(t)
 		if path == Direct {
@@ -55,11 +58,7 @@ func TestMessagesOfAllSizesArriveUnchanged(t *testing.T) {
 		}
 		alice, bob := joined(t, ctx, o, path)
 		random := rand.NewChaCha8([32]byte{1})
-		largest := 16 << 20
-		if testing.Short() { // the race detector makes a data channel too slow for that
-			largest = 2 << 20
-		}
-		for _, size := range []int{0, 1, 15_997, 15_998, 15_999, 16_000, 65_536, 190_000, 262_145, 1 << 20, largest} {
+		for _, size := range []int{0, 1, 15_997, 15_998, 15_999, 16_000, 65_536, 190_000, 262_145, 1 << 20, 16 << 20} {
 			value := make([]byte, size)
 			random.Read(value)
 			sent := alice.Post(Draft{To: bob.Address(), Value: value})
@@ -96,6 +95,7 @@ func TestMessagesOfAllSizesArriveUnchanged(t *testing.T) {
 // TestLaneBesideAFile checks that chat messages overtake a 16 MiB file in another lane. TestChatBesideAFile measures
 // their latency in virtual time.
 func TestLaneBesideAFile(t *testing.T) {
+	tier.Integration(t)
 	paths(t, func(t *testing.T, o Options, path Path) {
 		ctx := t.Context()
 		alice, bob := joined(t, ctx, o, path)

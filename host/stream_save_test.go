@@ -21,6 +21,7 @@ import (
 
 	"github.com/hyroute/hyroute/host/internal/streams"
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 const block = streams.BlockSize
@@ -139,8 +140,9 @@ func wholeBlocksInCommon(part, content []byte) (n int) {
 
 // Whatever was cut, changed or damaged, the result is the last content, and all that could be skipped was.
 func TestSavedFileContinues(t *testing.T) {
+	tier.Integration(t)
 	n := startNode(t)
-	for seed := range uint64(24) {
+	for seed := range tier.EachSeed(24) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			content := randomContent((3+random.IntN(4))*block + random.IntN(3)*random.IntN(block/2))
@@ -201,6 +203,7 @@ func TestSavedFileContinues(t *testing.T) {
 
 // Whatever happens to the source or the partial file, also in the part that is skipped, success means one version.
 func TestSavedFileIsOneVersion(t *testing.T) {
+	tier.Integration(t)
 	n := startNode(t)
 	const size = 24*block + 5 // beyond the first credit
 	overwrite := func(path string, at int64) error {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/frame"
 	"github.com/hyroute/hyroute/runtime/message"
 	"github.com/hyroute/hyroute/stubs"
@@ -217,10 +218,8 @@ func TestUnresolvableCandidatesAreIgnored(t *testing.T) {
 
 // What is opened and closed a thousand times leaves nothing behind: no goroutine, no connection, no memory to speak of.
 func TestClosedConnectionsLeakNothing(t *testing.T) {
+	tier.Integration(t)
 	rounds := 1000
-	if testing.Short() {
-		rounds = 50
-	}
 	a, b := twoSides(t, nil, nil)
 	memory := func() uint64 {
 		runtime.GC()

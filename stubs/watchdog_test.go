@@ -18,6 +18,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -131,7 +132,7 @@ func TestWatchdogTimelines(t *testing.T) {
 // A socket is kept as long as a probe takes no longer than a new socket's handshake, however slow that is. Once it has
 // died, a sender finds out in a time that the delay bounds.
 func TestWatchdogTellsSlowFromDead(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range tier.EachSeed(200) {
 		synctest.Test(t, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			trip := 1 + random.IntN([]int{100, 500, 3000}[seed%3])

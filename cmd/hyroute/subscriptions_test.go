@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/server"
 )
@@ -91,6 +92,7 @@ func TestSubscriptionCommands(t *testing.T) {
 }
 
 func TestAFleetIsListedWhole(t *testing.T) {
+	tier.Integration(t)
 	const devices = 10_100 // more than one answer holds
 	s, err := server.Start(server.Config{Listen: "127.0.0.1:0"})
 	check(t, err)

@@ -6,22 +6,18 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/e2e/soak"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
-var (
-	minutes = flag.Float64("minutes", 0, "how long; 0: half a minute, or less in a short run")
-	seed    = flag.Uint64("seed", uint64(time.Now().UnixNano()), "of the faults")
-)
+var minutes = flag.Float64("minutes", 0, "how long; 0: half a minute")
 
 func TestSoak(t *testing.T) {
-	o := soak.Options{For: 30 * time.Second, Seed: *seed, Folder: t.TempDir(), Say: t.Logf}
-	if testing.Short() {
-		o.For = 0
-	}
+	tier.Integration(t)
+	o := soak.Options{For: 30 * time.Second, Seed: uint64(tier.FirstSeed()), Folder: t.TempDir(), Say: t.Logf}
 	if *minutes > 0 {
 		o.For = time.Duration(*minutes * float64(time.Minute))
 	}
-	t.Logf("-seed %d", *seed)
+	t.Logf("FIRST_SEED=%d", o.Seed)
 	report, err := soak.Run(t.Context(), o)
 	t.Logf("faults %v, deliveries by path %v", report.Faults, report.Paths)
 	if err != nil {

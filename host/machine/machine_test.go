@@ -155,9 +155,6 @@ func TestNothingIsLostInATrap(t *testing.T) {
 	want := play(t, linkedMachine(t), steps)
 	deadly := &engine.MessagePosted{Msg: 1000, From: address.MustParse("hyperty://a.example/alice"), To: poison, Size: 1}
 	options := []Options{{}, {JournalFrames: 1}, {JournalFrames: 7}, {JournalBytes: 300}}
-	if testing.Short() {
-		options = options[2:3]
-	}
 	for _, o := range options {
 		m := moduleMachine(t, o, "trap")
 		var trace strings.Builder
@@ -293,10 +290,7 @@ func TestWrongModulesAreRefused(t *testing.T) {
 func TestCoresOfOneModuleRunConcurrently(t *testing.T) {
 	wasm := wasmtest.Module(t)
 	want := play(t, linkedMachine(t), script(t))
-	dir := ""
-	if !testing.Short() {
-		dir = t.TempDir() // compiled once more, and kept there
-	}
+	dir := t.TempDir() // compiled once more, and kept there
 	var all sync.WaitGroup
 	for range 4 {
 		all.Go(func() {

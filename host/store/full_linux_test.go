@@ -5,13 +5,15 @@ import (
 	"fmt"
 	"syscall"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // TestFullDisk: a record that does not fit is an error, and what fitted is still there.
 func TestFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=64k"); err != nil {
-		t.Skipf("needs to mount a small disk: %v", err)
+		tier.Unsupported(t, "needs to mount a small disk: %v", err)
 	}
 	t.Cleanup(func() { syscall.Unmount(dir, 0) })
 	s, _ := open(t, dir)

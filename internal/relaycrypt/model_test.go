@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
 )
@@ -96,7 +97,8 @@ func (n *network) checkRecovery() {
 
 // The network itself checks every frame: see take and Forward.
 func TestNoNodeReadsForgesOrRepeatsAndAllRecover(t *testing.T) {
-	for seed := range uint64(60) {
+	tier.Integration(t)
+	for seed := range tier.EachSeed(60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random, modes := rand.New(rand.NewPCG(seed, 0)), []mode{off, prefer, prefer, require, require}
 			n := newNetwork(t, pick(random, modes), pick(random, modes), pick(random, modes))
@@ -111,7 +113,8 @@ func TestNoNodeReadsForgesOrRepeatsAndAllRecover(t *testing.T) {
 }
 
 func TestAnHonestNodeSeesNoPlaintextUnderPrefer(t *testing.T) {
-	for seed := range uint64(20) {
+	tier.Integration(t)
+	for seed := range tier.EachSeed(20) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		n := newNetwork(t, prefer, prefer, prefer)
 		for range 400 {

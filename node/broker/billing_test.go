@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/drops"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
@@ -43,7 +44,7 @@ func (f fixture) subscribeAs(s *Scope, name, pattern string) (Queue, error) {
 func (b *Memory) usages() map[journal.QuotaKey]int { return b.resources().admission.Quotas.Totals() }
 
 func TestStorageQuotaHoldsUnderRandomUseAndRestarts(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range tier.EachSeed(20) {
 		random, log, refusals := rand.New(rand.NewPCG(seed, 0)), &journaltest.Log{}, 0
 		f := limited(restoreFixture(t, log, Settings{}))
 		named := address.Destination{Routing: address.Multicast, Name: "t.named", Queue: "q"}

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/internal/storage/journal/journaltest"
 )
 
@@ -161,7 +162,7 @@ func describeSurvivors(q *queue) (text string) {
 
 func TestCrashAndReplay(t *testing.T) {
 	var compactions uint64
-	for seed := range uint64(25) {
+	for seed := range tier.EachSeed(25) {
 		synctest.Test(t, func(t *testing.T) {
 			log := &journaltest.Log{}
 			w := &crashWalk{fixture: restoreFixture(t, log, crashSettings), random: rand.New(rand.NewPCG(seed, 0))}

@@ -3,14 +3,13 @@ package broker
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/internal/storage/journal/journaltest"
 )
 
@@ -148,8 +147,7 @@ func newGroupModel(t *testing.T, seed uint64, name string, window int) *groupMod
 
 // With any window, the other groups are delivered while one is stuck, and each group keeps its order.
 func TestDispatchPassesAStuckGroup(t *testing.T) {
-	seeds, _ := strconv.Atoi(os.Getenv("SEEDS"))
-	for seed := range uint64(max(seeds, 36)) {
+	for seed := range tier.EachSeed(36) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				name := []string{"jobs", "jobs", "jobs?exclusive=true"}[seed%3]

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -71,7 +72,7 @@ func TestSlowGroup(t *testing.T) {
 
 // Whatever consumers do, the messages of a group are handled in their order, each once.
 func TestGroupsKeepTheirOrder(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range tier.EachSeed(200) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		_, q, send := grouped(t)
 		sent, next := make([]int, 5), make([]int, 5)

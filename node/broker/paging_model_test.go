@@ -3,15 +3,14 @@ package broker
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/internal/storage/journal/journaltest"
 )
 
@@ -262,8 +261,8 @@ func runTwin(t *testing.T, seed uint64, log *journaltest.Log, window, restarts i
 // and across crashes beside one whose window is never full. No message has both a group and a delay: such a one may
 // miss its chance to overtake those of lower priority that are already set aside for its consumer.
 func TestPagedBrokerBehavesLikeOneInMemory(t *testing.T) {
-	seeds, _ := strconv.Atoi(os.Getenv("SEEDS"))
-	for seed := range uint64(max(seeds, 60)) {
+	tier.Integration(t)
+	for seed := range tier.EachSeed(60) {
 		reference, restarts := (*journaltest.Log)(nil), 0
 		if seed%4 > 1 {
 			reference, restarts = &journaltest.Log{}, 3

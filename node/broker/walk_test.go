@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/runtime/address"
 )
@@ -99,9 +100,10 @@ func (q *queue) check() (wrong []string) {
 // Whatever happens to a queue in whatever order, it counts right, nothing is lost or comes twice, and what stands for a
 // value is the last of it.
 func TestWalk(t *testing.T) {
+	tier.Integration(t)
 	for _, parameters := range []string{"", "last-value=true", "ring-size=5", "last-value=true&ring-size=15", "exclusive=true", "purge-on-no-consumers=true"} {
 		t.Run(parameters, func(t *testing.T) {
-			for seed := range uint64(100) {
+			for seed := range tier.EachSeed(100) {
 				synctest.Test(t, func(t *testing.T) { stroll(t, seed, parameters) })
 				if t.Failed() {
 					return

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 func fill(b *Budget, kind Kind, held int) (err error) {
@@ -99,7 +101,7 @@ func TestEachKindOfCgroupLimitCounts(t *testing.T) {
 
 // However idle state and caches fill the budget, even the largest holder of messages has room.
 func TestIdleStateLeavesRoomForTraffic(t *testing.T) {
-	for seed := range uint64(100) {
+	for seed := range tier.EachSeed(100) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		b := New(1<<20 + random.Int64N(16<<20))
 		for range 20 {

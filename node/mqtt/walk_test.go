@@ -8,6 +8,7 @@ import (
 
 	"github.com/mochi-mqtt/server/v2/packets"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -63,7 +64,8 @@ func (s *stroller) finish(n int) {
 
 // Whenever a client goes, comes back, and changes what it wants, all that needs an answer comes, and nothing after it got one.
 func TestWalkOfASession(t *testing.T) {
-	for seed := range uint64(20) {
+	tier.Integration(t)
+	for seed := range tier.EachSeed(20) {
 		r := rand.New(rand.NewPCG(seed, 4))
 		server := &Server{}
 		at := serve(t, server, "addresses: [\"queue:///q\", \"topic:///t\", \"topic:///u\"]")

@@ -6,12 +6,13 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
 // Rows come and go between the pages. Each that matches and stays must be listed once, and no other twice.
 func TestPagesListEachLastingRowOnce(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range tier.EachSeed(200) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		page := message.Page{Limit: random.IntN(8), User: []string{"", "u1"}[random.IntN(2)]}
 		userOf := func(row int) string { return fmt.Sprint("u", row%3) }

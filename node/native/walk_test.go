@@ -9,12 +9,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
 // Whatever clients and their connections do, a queue is empty in the end, and nobody has anything of it.
 func TestWalkOfClients(t *testing.T) {
-	for seed := range uint64(40) {
+	tier.Integration(t)
+	for seed := range tier.EachSeed(40) {
 		synctest.Test(t, func(t *testing.T) { wander(t, seed) })
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/pemfile"
 	"github.com/hyroute/hyroute/internal/testbed/testcerts"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/destinations"
 )
@@ -145,6 +146,7 @@ func loadAndCheck(c Config) (s *settings, messages string) {
 
 // A new layout loads like the clean file, without a message. Damage does so too, or gets a message with its place.
 func TestEditedPEMLoadsAlikeOrIsNamed(t *testing.T) {
+	tier.Integration(t)
 	file := filepath.Join(t.TempDir(), "edited.pem")
 	place := regexp.MustCompile(`edited\.pem: line \d+: `)
 	for name, setting := range pemSettings(t, file) {
@@ -154,7 +156,7 @@ func TestEditedPEMLoadsAlikeOrIsNamed(t *testing.T) {
 			t.Fatalf("%s: the clean file: %s", name, usual)
 		}
 		want := fmt.Sprint(setting.loaded(s))
-		for seed := range uint64(100) {
+		for seed := range tier.EachSeed(100) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			damaged := pick(random, -1, random.IntN(len(setting.blocks)))
 			text := edit(random, setting.blocks, damaged)

@@ -20,6 +20,7 @@ import (
 	natsserver "github.com/nats-io/nats-server/v2/server"
 
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/internal/storage/archive"
@@ -149,7 +150,8 @@ func sameContents(t *testing.T, got, want string) {
 }
 
 func TestTransferKeepsEverything(t *testing.T) {
-	for seed := range uint64(6) {
+	tier.Integration(t)
+	for seed := range tier.EachSeed(6) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			source, target := generated(t, seed, 30*int(seed)), withData(filepath.Join(t.TempDir(), "new"))
 			otherDomain := func(c *Config) { c.Domain = "example.org" }
@@ -160,6 +162,7 @@ func TestTransferKeepsEverything(t *testing.T) {
 }
 
 func TestTransferThroughExternalNATS(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	source, external, back := generated(t, 7, 80), externalNATS(t), withData(t.TempDir())
 	content := exported(t, source)
@@ -181,9 +184,7 @@ func TestTransferThroughExternalNATS(t *testing.T) {
 }
 
 func TestTransferFromOneNodeToThreeAndBack(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for elections")
-	}
+	tier.Integration(t)
 	t.Parallel()
 	source, addresses := generated(t, 8, 80), ports.Reserve(t, 3)
 	var members []func(*Config)
@@ -235,6 +236,7 @@ func TestTransferFromOneNodeToThreeAndBack(t *testing.T) {
 }
 
 func TestUnfinishedImportStartsNoNodeAndCanBeRepeated(t *testing.T) {
+	tier.Integration(t)
 	source := generated(t, 9, 100)
 	content, want := exported(t, source), contents(t, source)
 	for _, cut := range []int{20, 300, len(content) / 2, len(content) - 1} {
@@ -263,6 +265,7 @@ type readerFunc func([]byte) (int, error)
 func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
 
 func TestTransferRefusalsChangeNothing(t *testing.T) {
+	tier.Integration(t)
 	source, used := generated(t, 10, 20), generated(t, 11, 20)
 	content, want := exported(t, source), contents(t, used)
 	contains(t, fmt.Sprint(importInto(t, content, used)), durable.ErrNotEmpty.Error())
@@ -301,6 +304,7 @@ func TestTransferWithoutTheKey(t *testing.T) {
 }
 
 func TestImportIntoFullStorageFails(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	s := must(natsserver.NewServer(&natsserver.Options{
 		Host: "127.0.0.1", Port: natsserver.RANDOM_PORT, NoSigs: true,

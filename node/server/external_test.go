@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn"
 )
@@ -96,6 +97,7 @@ func (n *testNode) drain(r *host.Runtime, count int) {
 const account = "jetstream { store_dir: DIR }\nno_auth_user: u\naccounts { A { users: [{user: u}], jetstream { %s } } }"
 
 func TestFullNATSStillDrainsAndRegisters(t *testing.T) {
+	tier.Integration(t)
 	for name, config := range map[string]string{
 		"server smaller than the ballast": "jetstream { store_dir: DIR, max_file_store: 12MB }",
 		"server":                          "jetstream { store_dir: DIR, max_file_store: 40MB }",
@@ -138,9 +140,7 @@ func TestNATSFilledByAnotherProgram(t *testing.T) {
 }
 
 func TestFullAccountOnANATSCluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for elections")
-	}
+	tier.Integration(t)
 	routes := ports.Reserve(t, 3)
 	var urls []string
 	for i, route := range routes {
@@ -158,6 +158,7 @@ func TestFullAccountOnANATSCluster(t *testing.T) {
 }
 
 func TestAnAccountThatRequiresMaxBytes(t *testing.T) {
+	tier.Integration(t)
 	const required = "max_bytes_required: true, "
 	for name, config := range map[string]string{
 		"account limit": fmt.Sprintf(account, required+"max_file: 20MB"),
@@ -179,6 +180,7 @@ func TestAnAccountThatRequiresMaxBytes(t *testing.T) {
 }
 
 func TestNodesForwardWithinASmallMaxPayload(t *testing.T) {
+	tier.Integration(t)
 	servers := onNATS(runNATS(t, "jetstream { store_dir: DIR }\nmax_payload: 2048"))
 	// The second node waits for a renewal of the lease.
 	brief := func(c *Config) { c.ClusterTimeout = briefClusterTimeout }

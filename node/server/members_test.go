@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn/natstest"
 )
 
@@ -28,9 +29,7 @@ func streamBytes(dir string) (size int) {
 }
 
 func TestMemberIsReplacedOnlyUnderItsName(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for elections")
-	}
+	tier.Integration(t)
 	addresses, names := ports.Reserve(t, 4), []string{"a", "b", "c"}
 	member := func(name string, at int, dir string) func(*Config) {
 		return func(c *Config) {

@@ -8,13 +8,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/budget"
 )
 
 // Whatever a client costs, the guard fills the room for connections, never exceeds it, and seldom collects.
 func TestTheMemoryGuardFillsItsRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for seed := range uint64(50) {
+		for seed := range tier.EachSeed(50) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			cost := 8<<10 + random.Int64N(unmeasuredCost-8<<10)
 			var actual, measured int64

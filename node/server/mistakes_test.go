@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node"
 )
 
@@ -76,6 +77,7 @@ func writeList(t *testing.T, random *rand.Rand, a, b string) (text string, corre
 
 // A correct list loads like the clean one, without a message. Any other does so too, or gets a message with its place.
 func TestEditedListsLoadAlikeOrAreNamed(t *testing.T) {
+	tier.Integration(t)
 	c := Config{ConfigFile: configFile(t, "")}
 	load := func(text string) (loaded, messages string) {
 		check(t, os.WriteFile(c.ConfigFile, []byte(text), 0o600))
@@ -91,7 +93,7 @@ func TestEditedListsLoadAlikeOrAreNamed(t *testing.T) {
 		if want == "" || place.MatchString(usual) {
 			t.Fatalf("%q: %s", list, usual)
 		}
-		for seed := range uint64(50) {
+		for seed := range tier.EachSeed(50) {
 			random := rand.New(rand.NewPCG(seed, uint64(i)))
 			items, correct := writeList(t, random, list[1], list[2])
 			text := strings.ReplaceAll(list[0]+items+"\n", "\n", pick(random, "\n", "\r\n"))

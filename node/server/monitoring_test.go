@@ -13,6 +13,7 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 const monitoring = "../../deploy/monitoring/"
@@ -97,9 +98,7 @@ func (n *testNode) labelsByMetric() map[string][]string {
 }
 
 func TestAlertsAndDashboardUseRealMetrics(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for elections")
-	}
+	tier.Integration(t)
 	members, nodes := ports.Reserve(t, 3), make([]*testNode, 3)
 	var group sync.WaitGroup
 	for i := range nodes {

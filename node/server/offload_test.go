@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/internal/testbed/logclient"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
 )
 
@@ -112,6 +113,7 @@ func TestLostOffloadedLogsAreReportedAndStopTheExport(t *testing.T) {
 }
 
 func TestOffloadingToExternalNATS(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	limited := func(limits string) func(*Config) {
 		return onNATS(runNATS(t, "max_payload: 1024\n"+fmt.Sprintf(account, "max_file: 64MB, "+limits)))

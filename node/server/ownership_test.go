@@ -17,6 +17,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
@@ -122,9 +123,7 @@ func TestMemberThatCannotStartReleasesItsFolder(t *testing.T) {
 }
 
 func TestClusterIsRestoredFromItsFolders(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for elections")
-	}
+	tier.Integration(t)
 	members, nodes := ports.Reserve(t, 3), make([]*testNode, 3)
 	onAll := func(do func(int)) {
 		var group sync.WaitGroup

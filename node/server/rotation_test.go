@@ -20,6 +20,7 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
@@ -253,9 +254,7 @@ func (c *rollingCluster) roll(g generation, l *load) {
 }
 
 func TestClusterSecretChangesOneMemberAtATimeUnderLoad(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for elections")
-	}
+	tier.Integration(t)
 	t.Parallel()
 	c := startRollingCluster(t, generation{withTokens, secret, ""})
 	l := startLoad(t, c.urls(), secret, "alice")
@@ -270,9 +269,7 @@ func withNewKey(t *testing.T) (yaml, id string) {
 }
 
 func TestClusterKeyChangesOneMemberAtATimeUnderLoad(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for elections")
-	}
+	tier.Integration(t)
 	t.Parallel()
 	c := startRollingCluster(t, generation{withTokens, secret, ""})
 	l := startLoad(t, c.urls(), secret, "alice")

@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // However a client acknowledges what it gets, in transactions or not, it gets everything, and as much at once as in the beginning.
 func TestWalkOfAcknowledgements(t *testing.T) {
-	for seed := range uint64(40) {
+	tier.Integration(t)
+	for seed := range tier.EachSeed(40) {
 		r := rand.New(rand.NewPCG(seed, 6))
 		at := serve(t, &Server{}, "addressSettings: [{match: \"#\", redeliveryDelay: 0, maxDeliveryAttempts: -1}]")
 		c, other := login(t, at, V12), login(t, at, V12)

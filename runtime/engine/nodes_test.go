@@ -1,13 +1,17 @@
 package engine
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
+)
 
 // A node that went away is mostly one that is started again: whoever was there is back two seconds after it, and only those
 // of a node that stays away for long leave it alone for longer.
 func TestANodeIsTriedOftenAtFirst(t *testing.T) {
 	const seeds = 50
 	longestSoon, longestLate := Instant(0), Instant(0)
-	for seed := range uint64(seeds) {
+	for seed := range tier.EachSeed(seeds) {
 		e, effects, _ := New(Config{Runtime: self, Seed: seed + 1})
 		now := Instant(0)
 		var wake Instant

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -39,7 +40,7 @@ func (s *signaller) do(action func()) {
 // Whichever way dials, late notices and signals cross, nobody is left answering an attempt that its peer has given up.
 func TestNobodyAnswersADeadAttempt(t *testing.T) {
 	urls := [2]address.Address{self, unreachablePeer}
-	for seed := range uint64(500) {
+	for seed := range tier.EachSeed(500) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		var sides [2]*signaller
 		for i, url := range urls {

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
 )
@@ -150,7 +151,7 @@ func play(t testing.TB, seed uint64, each func(e *Engine, now Instant, events []
 const seeds = 150
 
 func TestEveryPostedMessageIsSettledOnce(t *testing.T) {
-	for seed := range uint64(seeds) {
+	for seed := range tier.EachSeed(seeds) {
 		posted, settled, released := map[uint64]bool{}, map[uint64]int{}, map[uint64]int{}
 		play(t, seed, func(_ *Engine, _ Instant, events []Event, effects []Effect) {
 			for _, ev := range events {
@@ -182,7 +183,7 @@ func TestEveryPostedMessageIsSettledOnce(t *testing.T) {
 }
 
 func TestEveryWaitHasADeadline(t *testing.T) {
-	for seed := range uint64(seeds) {
+	for seed := range tier.EachSeed(seeds) {
 		wake := Instant(0)
 		play(t, seed, func(e *Engine, now Instant, _ []Event, effects []Effect) {
 			if wake != 0 && wake <= now {
@@ -206,13 +207,13 @@ func TestEveryWaitHasADeadline(t *testing.T) {
 }
 
 func TestNoEventMakesStepFail(t *testing.T) {
-	for seed := range uint64(seeds) {
+	for seed := range tier.EachSeed(seeds) {
 		play(t, seed+10_000, func(*Engine, Instant, []Event, []Effect) {})
 	}
 }
 
 func TestSameInSameOut(t *testing.T) {
-	for seed := range uint64(seeds / 4) {
+	for seed := range tier.EachSeed(seeds / 4) {
 		var first []string
 		play(t, seed, func(_ *Engine, now Instant, _ []Event, effects []Effect) { first = append(first, show(now, effects)) })
 		i := 0
@@ -234,7 +235,7 @@ func show(now Instant, effects []Effect) string {
 }
 
 func TestARestoredMachineGoesOnAlike(t *testing.T) {
-	for seed := range uint64(seeds / 4) {
+	for seed := range tier.EachSeed(seeds / 4) {
 		var events [][]Event
 		var times []Instant
 		var effects []string

@@ -1,17 +1,15 @@
 package engine
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"runtime/debug"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
 )
-
-var mangles = flag.Int("mangles", 3000, "how many states TestMangledStates mangles")
 
 // reborn is a machine that begins a new life from the state of e, and the effects of its first Step.
 func reborn(t testing.TB, e *Engine, now Instant, r *Restored, events ...Event) (*Engine, []Effect) {
@@ -249,7 +247,8 @@ func TestMangledStates(t *testing.T) {
 	}
 	r := rand.New(rand.NewPCG(1, 2))
 	read := 0
-	for n := range *mangles {
+	mangles := tier.Seeds(3000)
+	for n := range mangles {
 		b := append([]byte(nil), states[r.IntN(len(states))]...)
 		for range 1 + r.IntN(4) {
 			b[r.IntN(len(b))] = byte(r.Uint32N(256) >> r.Uint32N(8))
@@ -261,8 +260,8 @@ func TestMangledStates(t *testing.T) {
 		read++
 		outlive(t, e, n)
 	}
-	t.Logf("%d of %d were read", read, *mangles)
-	if read < *mangles/20 {
+	t.Logf("%d of %d were read", read, mangles)
+	if read < mangles/20 {
 		t.Error("too few")
 	}
 }

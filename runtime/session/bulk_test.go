@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/frame"
 )
 
@@ -17,13 +18,6 @@ var longLink = paths{direct: transport{100, 3500, 0}, relay: transport{100, 24_0
 
 func between(r *rand.Rand, low, high float64) float64 {
 	return math.Round(low * math.Pow(high/low, r.Float64()))
-}
-
-func seeds(short, long uint64) uint64 {
-	if testing.Short() {
-		return short
-	}
-	return long
 }
 
 func (x *transfer) reasons() (list []string) {
@@ -42,6 +36,7 @@ func (x *transfer) checkAllArrived(t *testing.T) {
 }
 
 func TestAFileTakesTheFasterPath(t *testing.T) {
+	tier.Integration(t)
 	all := []paths{
 		longLink,
 		{direct: transport{100, 100, 400}, relay: transport{100, 24_000, 100}},
@@ -51,7 +46,7 @@ func TestAFileTakesTheFasterPath(t *testing.T) {
 		{direct: transport{40, 2500, 0}, relay: transport{40, 250, 0}},
 		{direct: transport{2, 16_000, 0}, relay: transport{2, 60_000, 0}},
 	}
-	for seed := range seeds(2, 12) {
+	for seed := range tier.EachSeed(12) {
 		r := rand.New(rand.NewPCG(seed, 27))
 		p := paths{
 			direct: transport{uint64(between(r, 4, 200)), between(r, 500, 20_000), 0},
@@ -123,7 +118,7 @@ func TestTheRelayDoesNotWinWhileTheChannelTriesMoreConnections(t *testing.T) {
 }
 
 func TestJitterIsNoSharedLink(t *testing.T) {
-	for seed := range uint64(5) {
+	for seed := range tier.EachSeed(5) {
 		x := newTransfer(paths{direct: transport{100, 60, 400}, relay: transport{100, 5000, 0}, grant: ample})
 		x.r, x.links[0].jitter = rand.New(rand.NewPCG(seed, 30)), 120
 		if took := x.send(16<<20, "files"); took > 25_000 || !slices.Contains(x.reasons(), Faster) {
@@ -229,6 +224,7 @@ func refuseWith(reason uint64) func(*transfer) {
 }
 
 func TestARelayThatFailsCostsLittle(t *testing.T) {
+	tier.Integration(t)
 	const size = 32 << 20
 	p := longLink
 	p.grant = 0
@@ -236,7 +232,7 @@ func TestARelayThatFailsCostsLittle(t *testing.T) {
 	for name, fault := range relayFaults {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for i := range seeds(2, 6) {
+			for i := range tier.EachSeed(6) {
 				at := []uint64{500, 1700, 0, 150, 900, 1300}[i] // before, in and after the race
 				x := newTransfer(longLink)
 				x.after(at, func() { fault(x) })
@@ -268,7 +264,7 @@ func TestTheResultIsCheckedAgain(t *testing.T) {
 }
 
 func TestSnapshotsChangeNoRace(t *testing.T) {
-	for seed := range seeds(2, 6) {
+	for seed := range tier.EachSeed(6) {
 		play := func(reloads bool) *transfer {
 			r := rand.New(rand.NewPCG(seed, 29))
 			x := newTransfer(paths{
@@ -298,6 +294,7 @@ func TestSnapshotsChangeNoRace(t *testing.T) {
 
 // TestChatBesideAFileWithAGrant has one slow link for both paths. Chat must fare as it does without a grant.
 func TestChatBesideAFileWithAGrant(t *testing.T) {
+	tier.Integration(t)
 	for _, c := range [][2]uint64{{125, 20}, {125, 150}, {125, 2}, {125, 75}, {250, 50}, {1250, 20}, {12_500, 20}} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			t.Parallel()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/frame"
 	"github.com/hyroute/hyroute/runtime/random"
 )
@@ -61,7 +62,7 @@ func walkWithLanes(t *testing.T, seed uint64, unindexed int) (trace []string) {
 }
 
 func TestTheLaneIndexChangesNothing(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range tier.EachSeed(40) {
 		if !slices.Equal(walkWithLanes(t, seed, 1), walkWithLanes(t, seed, 1000)) {
 			t.Errorf("seed %d: the tables act differently with the index", seed)
 		}

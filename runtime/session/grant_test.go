@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/random"
 )
@@ -23,7 +24,7 @@ func checkRate(t *testing.T, frames []relayedFrame, perSecond uint64) {
 }
 
 func TestLanesShareTheGrant(t *testing.T) {
-	for seed := range seeds(2, 8) {
+	for seed := range tier.EachSeed(8) {
 		r := rand.New(rand.NewPCG(seed, 28))
 		rtt := uint64(between(r, 10, 150))
 		p := paths{direct: transport{rtt, between(r, 400, 1000), 0}, relay: transport{rtt, 30_000, 0}}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/frame"
 	"github.com/hyroute/hyroute/scenarios/history"
 )
@@ -52,6 +53,7 @@ func (m *timed) stayedDirect(t *testing.T) {
 }
 
 func TestFailoverTakesAFewRoundTrips(t *testing.T) {
+	tier.Integration(t)
 	for _, rtt := range [][2]uint64{{2, 40}, {20, 20}, {40, 60}, {100, 100}, {300, 300}} {
 		for _, pass := range [][2]bool{{false, false}, {true, false}, {false, true}} {
 			for phase := range uint64(7) {

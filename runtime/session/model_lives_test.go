@@ -5,6 +5,7 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/frame"
 	"github.com/hyroute/hyroute/runtime/random"
 	"github.com/hyroute/hyroute/runtime/snapshot"
@@ -248,11 +249,8 @@ func inSessions(t *Table) (all []*Session) {
 
 func walkLives(t *testing.T, offset uint64, b modelBounds) {
 	t.Helper()
-	n := *walks
-	if testing.Short() {
-		n = min(n, 150)
-	}
-	first := *firstWalk + offset
+	n := uint64(tier.Seeds(usualWalks))
+	first := uint64(tier.FirstSeed()) + offset
 	handed, crashes, told := 0, 0, 0
 	for seed := first; seed < first+n; seed++ {
 		w := newLives(seed, b)
@@ -278,25 +276,32 @@ func walkLives(t *testing.T, offset uint64, b modelBounds) {
 }
 
 // TestModelTrueSaves restores what was there: nobody may notice.
-func TestModelTrueSaves(t *testing.T) { walkLives(t, 2_000_000, modelBounds{clean: true}) }
+func TestModelTrueSaves(t *testing.T) {
+	tier.Integration(t)
+	walkLives(t, 2_000_000, modelBounds{clean: true})
+}
 
 // TestModelTrueSavesClockBack does so with clocks that go back.
 func TestModelTrueSavesClockBack(t *testing.T) {
+	tier.Integration(t)
 	walkLives(t, 3_000_000, modelBounds{clean: true, slow: true})
 }
 
 // TestModelStaleSaves restores old saves, true ones and nothing, as it comes.
 func TestModelStaleSaves(t *testing.T) {
+	tier.Integration(t)
 	walkLives(t, 4_000_000, modelBounds{clean: true, stale: true, lose: true})
 }
 
 // TestModelLossesClockBack starts without state, with clocks that go back.
 func TestModelLossesClockBack(t *testing.T) {
+	tier.Integration(t)
 	walkLives(t, 5_000_000, modelBounds{clean: true, lose: true, slow: true})
 }
 
 // TestModelTwins has two living lives of one state.
 func TestModelTwins(t *testing.T) {
+	tier.Integration(t)
 	walkLives(t, 6_000_000, modelBounds{clean: true, stale: true, twin: true})
 }
 

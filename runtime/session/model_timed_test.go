@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/scenarios/history"
 )
 
@@ -318,9 +319,6 @@ var timedScenarios = []timedScenario{
 
 func runTimed(sc timedScenario, seed uint64, lazy bool) *timed {
 	m := &timed{r: rand.New(rand.NewPCG(seed, 7)), now: 1, rate: 2, frames: map[uint64]int{}}
-	if testing.Short() {
-		m.rate = 20
-	}
 	if lazy {
 		m.rate = 50
 	}
@@ -359,10 +357,16 @@ func runTimed(sc timedScenario, seed uint64, lazy bool) *timed {
 }
 
 // TestModelTimed runs the scenarios that session.md 4.6 gives figures for.
-func TestModelTimed(t *testing.T) { checkTimed(t, false) }
+func TestModelTimed(t *testing.T) {
+	tier.Integration(t)
+	checkTimed(t, false)
+}
 
 // TestModelTimedLazy runs them with messages that nobody waits for.
-func TestModelTimedLazy(t *testing.T) { checkTimed(t, true) }
+func TestModelTimedLazy(t *testing.T) {
+	tier.Integration(t)
+	checkTimed(t, true)
+}
 
 func checkTimed(t *testing.T, lazy bool) {
 	for _, sc := range timedScenarios {

@@ -1,18 +1,16 @@
 package session
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/scenarios/history"
 )
 
-var (
-	walks     = flag.Uint64("walks", 1500, "how many worlds each of the walking tests goes through")
-	firstWalk = flag.Uint64("first-walk", 0, "the seed of the first one")
-)
+// usualWalks is how many worlds each of the walking tests goes through.
+const usualWalks = 400
 
 // walk is a world in which carriers are bags: whatever is on its way may arrive in any order, at any time, twice or never.
 // Nothing that the session promises may depend on more (session.md part 3).
@@ -333,12 +331,10 @@ func clockBack(f history.Violation) bool {
 
 // TestModelCarriersAreBags walks at random: no loss of memory, so there is nothing that may excuse a reset, a gap or a loss.
 func TestModelCarriersAreBags(t *testing.T) {
-	n := *walks
-	if testing.Short() {
-		n = min(n, 150)
-	}
+	n := uint64(tier.Seeds(usualWalks))
 	delivered := 0
-	for seed := *firstWalk; seed < *firstWalk+n; seed++ {
+	first := uint64(tier.FirstSeed())
+	for seed := first; seed < first+n; seed++ {
 		w := newWalk(seed)
 		w.ends[seed/2%2].receivers = 3
 		for step := 0; step < 250 && w.err == ""; step++ {
@@ -356,11 +352,9 @@ func TestModelCarriersAreBags(t *testing.T) {
 
 // TestModelLossesOfMemory walks with sides that now and then start without state.
 func TestModelLossesOfMemory(t *testing.T) {
-	n := *walks
-	if testing.Short() {
-		n = min(n, 150)
-	}
-	for seed := *firstWalk + 1_000_000; seed < *firstWalk+1_000_000+n; seed++ {
+	n := uint64(tier.Seeds(usualWalks))
+	first := uint64(tier.FirstSeed())
+	for seed := first + 1_000_000; seed < first+1_000_000+n; seed++ {
 		w := newWalk(seed)
 		for step := 0; step < 250 && w.err == ""; step++ {
 			w.step(true)

@@ -4,12 +4,13 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/frame"
 )
 
 // TestWindow plays the same to a window and to a map: chunks arrive in any order within a range that moves up.
 func TestReorderBuffer(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range tier.EachSeed(20) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		var w reorderBuffer
 		want := map[uint64]frame.Chunk{}

@@ -3,6 +3,8 @@ package session
 import (
 	"math/rand/v2"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // A contender always has a frame for a scheduler.
@@ -21,7 +23,7 @@ func drawContender(r *rand.Rand, id int) *contender {
 }
 
 func TestSchedulerGivesEverySenderItsShare(t *testing.T) {
-	for seed := range uint64(50) {
+	for seed := range tier.EachSeed(50) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		var q scheduler
 		var all []*contender

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/random"
 )
@@ -168,6 +169,7 @@ func (c crowd) onEachLink(t *testing.T, check func(*testing.T, *star, []*steadyS
 }
 
 func TestEachBacklogGetsHalfOfAnEqualShare(t *testing.T) {
+	tier.Integration(t)
 	for _, c := range []crowd{
 		{8, steadySender{size: 8000}},
 		{24, steadySender{size: 2000}},

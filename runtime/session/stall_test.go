@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // TestPausedHostsKeepTheirFlight lets a host run only now and then. Each turn must move far more than the least flight.
@@ -60,7 +62,7 @@ func TestLossesBuildNoQueue(t *testing.T) {
 // TestOthersTrafficLeavesTheRelayItsShare has a link whose queue other programs fill and empty. Sending less does not
 // shorten that delay, so the path must move at least what the slowest link does.
 func TestOthersTrafficLeavesTheRelayItsShare(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range tier.EachSeed(10) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		x := newTransfer(paths{relay: transport{80, 25, 0}, relayOnly: true})
 		var queue, changesAt uint64

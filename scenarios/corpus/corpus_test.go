@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/wasm/wasmtest"
 )
 
@@ -34,6 +35,7 @@ func TestNative(t *testing.T) {
 }
 
 func TestWazero(t *testing.T) {
+	tier.Integration(t)
 	make := Wazero(wasmtest.Module(t))
 	for _, s := range load(t) {
 		if err := s.Play(make); err != nil {

@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 var deep = flag.Bool("deep", false, "TestSmallWorlds plays all worlds with three faults, and with a death and two faults")
@@ -44,7 +46,7 @@ func smallWorlds() map[string]*Plan {
 // TestSmallWorlds explores the small worlds: all with two faults, all with a death and one fault, all with two deaths.
 func TestSmallWorlds(t *testing.T) {
 	all := []Bounds{{Faults: 2}, {Faults: 1, Crashes: 1}, {Crashes: 2}}
-	if testing.Short() {
+	if !tier.IsLong() {
 		all = []Bounds{{Faults: 1}, {Crashes: 1}}
 	}
 	if *deep {

@@ -1,13 +1,18 @@
 package world
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
+)
 
 // Both runtimes want a connection at the same moment, 300 times with other delays, some of them with sockets that are cut or
 // networks that change while the signals are under way, or with signals that are lost, repeated or late. One connection survives, and
 // it is the same one on both sides.
 func TestSimultaneousOffersLeaveOneConnection(t *testing.T) {
+	tier.Integration(t)
 	a, b := "hyperty://d.example/a", "hyperty://d.example/b"
-	for seed := range uint64(300) {
+	for seed := range tier.EachSeed(300) {
 		c := newChance(seed, "glare")
 		p := &Plan{
 			Seed: seed, Until: 60_000,

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/hyroute/hyroute/host/machine"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/runtime/frame"
 )
@@ -24,11 +25,9 @@ func hostile(fault func() func([]engine.Effect) []engine.Effect) Kit {
 // TestForgedSenderIsNeverBelieved has a peer that says its messages come from addresses of others. What comes from it may be
 // refused or late; nobody is ever handed it in another's name.
 func TestForgedSenderIsNeverBelieved(t *testing.T) {
-	forged, seeds := 0, uint64(150)
-	if testing.Short() {
-		seeds = 30
-	}
-	for seed := range seeds {
+	tier.Integration(t)
+	forged, seeds := 0, tier.Seeds(150)
+	for seed := range tier.EachSeed(seeds) {
 		p := Generate(seed)
 		victim := p.Bodies[len(p.Bodies)-1].Endpoints[0]
 		p.Actions = slices.DeleteFunc(p.Actions, func(a Action) bool { return a.Do == Move }) // it might move to the liar
@@ -58,12 +57,10 @@ func ofThePeer(rule string) bool {
 // TestHostilePeerHarmsOnlyItself has a peer that sends frames in which any field may be wrong. Those who get them must stay
 // within bounds, settle what was posted once and in time, and keep all else that a body relies on.
 func TestHostilePeerHarmsOnlyItself(t *testing.T) {
-	seeds := uint64(300)
-	if testing.Short() {
-		seeds = 60
-	}
+	tier.Integration(t)
+	seeds := tier.Seeds(300)
 	spoiled := 0
-	for seed := range seeds {
+	for seed := range tier.EachSeed(seeds) {
 		c := newChance(seed, "hostile")
 		kit := hostile(reframe(func(h *frame.Header) bool {
 			if !c.percent(20) {

@@ -7,9 +7,6 @@ import "testing"
 func TestMainJob(t *testing.T) {
 	a, b := "hyperty://d.example/a", "hyperty://d.example/b"
 	count, every := 10_000, uint64(2)
-	if testing.Short() {
-		count, every = 1000, 20
-	}
 	for name, fault := range map[string]Action{
 		"the path is silent for a third of the run": {At: 8000, Do: Stop, Who: 0, Whom: 1, For: 6700},
 		"one way only, for a third of the run":      {At: 8000, Do: Stop, Who: 0, Whom: 1, Mode: 1, For: 6700},

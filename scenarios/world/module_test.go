@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/hyroute/hyroute/host/machine"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/wasm/wasmtest"
 )
@@ -11,9 +12,7 @@ import (
 // TestModuleGivesTheSameTraces plays worlds with the WebAssembly module in the bodies: the same bytes as with the engine
 // linked in. Then the machines of a world change between the two forms as they are restored.
 func TestModuleGivesTheSameTraces(t *testing.T) {
-	if testing.Short() {
-		t.Skip("compiles and runs the module")
-	}
+	tier.Integration(t)
 	wasm := wasmtest.Module(t)
 	options := machine.Options{CacheDir: t.TempDir()}
 	module := Kit{
@@ -31,7 +30,7 @@ func TestModuleGivesTheSameTraces(t *testing.T) {
 		}
 		return machine.RestoreModule(wasm, snapshot, options)
 	}
-	for seed := range uint64(12) {
+	for seed := range tier.EachSeed(12) {
 		p := Generate(seed)
 		linked := Run(p, Linked(), nil)
 		if linked.Failure != nil {

@@ -4,10 +4,12 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 func TestPlansRoundTrip(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range tier.EachSeed(200) {
 		p := Generate(seed)
 		q, err := ParsePlan("# a comment\n\n" + p.String())
 		if err != nil {
@@ -37,7 +39,7 @@ func TestParsePlanSaysWhatIsWrong(t *testing.T) {
 
 func TestGenerateUsesEveryVerb(t *testing.T) {
 	seen := map[Verb]int{}
-	for seed := range uint64(500) {
+	for seed := range tier.EachSeed(500) {
 		for _, a := range Generate(seed).Actions {
 			seen[a.Do]++
 		}

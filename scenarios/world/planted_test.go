@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/hyroute/hyroute/host/machine"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/runtime/frame"
 )
@@ -221,6 +222,7 @@ const plantedSeeds = 400
 
 // TestPlantedFaultsAreCaught shows that these worlds would see faults, were there any.
 func TestPlantedFaultsAreCaught(t *testing.T) {
+	tier.Integration(t)
 	for name, fault := range planted {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -11,13 +11,11 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
-var (
-	seeds = flag.Int("seeds", 2000, "how many worlds TestSeeds plays")
-	first = flag.Uint64("first", 1, "the first seed of TestSeeds")
-	keep  = flag.String("keep", "../regress", "where TestSeeds keeps the plans that failed")
-)
+var keep = flag.String("keep", "../regress", "where TestSeeds keeps the plans that failed")
 
 // shrinkTries bounds how long a failing seed shrinks.
 const shrinkTries = 400
@@ -25,11 +23,10 @@ const shrinkTries = 400
 // TestSeeds plays worlds. Each is played twice, the second time with every machine restored from snapshot and journal now
 // and then, and must give the same trace.
 func TestSeeds(t *testing.T) {
+	tier.Integration(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // worlds are small and short: to collect takes longer than to play
-	count := uint64(*seeds)
-	if testing.Short() {
-		count = min(count, 60)
-	}
+	count := uint64(tier.Seeds(400))
+	first := uint64(tier.FirstSeed())
 	start := time.Now()
 	var next atomic.Uint64
 	var steps, deliveries, failed atomic.Int64
@@ -41,7 +38,7 @@ func TestSeeds(t *testing.T) {
 				if n >= count || failed.Load() >= 5 {
 					return
 				}
-				r := playSeed(t, *first+n)
+				r := playSeed(t, first+n)
 				if r.Failure != nil {
 					failed.Add(1)
 				}
@@ -119,6 +116,7 @@ func blame(t *testing.T, p *Plan, f *Failure) {
 
 // TestRegress plays all plans that once failed.
 func TestRegress(t *testing.T) {
+	tier.Integration(t)
 	files, err := filepath.Glob("../regress/*.txt")
 	if err != nil {
 		t.Fatal(err)

@@ -9,12 +9,14 @@ import (
 	"github.com/tetratelabs/wazero"
 	"github.com/tetratelabs/wazero/imports/wasi_snapshot_preview1"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/wasm/module"
 	"github.com/hyroute/hyroute/wasm/quicken"
 	"github.com/hyroute/hyroute/wasm/wasmtest"
 )
 
 func TestWhatItComputesStaysTheSame(t *testing.T) {
+	tier.Integration(t)
 	wasmtest.SkipUnlessOptimized(t)
 	linked, err := module.Link("./testdata/everything")
 	if err != nil {
@@ -51,6 +53,7 @@ func run(t *testing.T, wasm []byte) string {
 
 // A Go whose code is another one is told of here, and not by a page that is slower than it was.
 func TestTheModuleIsQuickened(t *testing.T) {
+	tier.Integration(t)
 	wasmtest.SkipUnlessOptimized(t)
 	if _, worse, err := module.Build(); err != nil || worse != nil {
 		t.Errorf("the module is built, but: %v, %v", worse, err)

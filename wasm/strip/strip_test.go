@@ -15,6 +15,7 @@ import (
 	"github.com/tetratelabs/wazero/api"
 	"github.com/tetratelabs/wazero/imports/wasi_snapshot_preview1"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/wasm/module"
 	"github.com/hyroute/hyroute/wasm/strip"
 	"github.com/hyroute/hyroute/wasm/wasmtest"
@@ -92,6 +93,7 @@ func main() {}
 `
 
 func TestWhatItComputesStaysTheSame(t *testing.T) {
+	tier.Integration(t)
 	wasmtest.SkipUnlessOptimized(t)
 	linked := link(t, program)
 	stripped, err := strip.Lines(linked)
@@ -159,6 +161,7 @@ func run(t *testing.T, wasm []byte) string {
 
 // The module that pages load has none: a Go whose tables have another layout is told of here, and not by a page that is slow to load.
 func TestTheModuleHasNoLines(t *testing.T) {
+	tier.Integration(t)
 	wasmtest.SkipUnlessOptimized(t)
 	if lines := regexp.MustCompile(`runtime/\w+/\w+\.go\x00`).Find(wasmtest.Module(t)); lines != nil {
 		t.Errorf("the module names the file %q", lines)
@@ -167,6 +170,7 @@ func TestTheModuleHasNoLines(t *testing.T) {
 
 // Whoever reads the file must not know what the runtime draws.
 func TestChanceIsDrawnAtEachStart(t *testing.T) {
+	tier.Integration(t)
 	wasmtest.SkipUnlessOptimized(t)
 	wasm := wasmtest.Module(t)
 	one, other := memoryOf(t, wasm, 1), memoryOf(t, wasm, 2)

@@ -110,12 +110,12 @@ func (s *featureScenario) note(format string, args ...any) {
 
 // dump prints the steps of a failed seed, and the events too when it runs alone.
 func (s *featureScenario) dump() {
-	if !s.t.Failed() && *seeds > 1 {
+	if !s.t.Failed() && !runsOneSeed() {
 		return
 	}
 	for _, p := range s.all {
 		for _, e := range p.Events() {
-			if *seeds == 1 || e.Kind == control.Warning || e.Error != "" {
+			if runsOneSeed() || e.Kind == control.Warning || e.Error != "" {
 				e.Runtime = p.name
 				s.note("%s", encode(e))
 			}

@@ -4,7 +4,6 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // The further kinds of fault in rooms, streams and Yjs.
@@ -41,12 +41,7 @@ func TestFeatures(t *testing.T) {
 	}
 	runNode := func(t testing.TB) *testbed.Node { return build.StartNode(t, "--config", config) }
 	s := system{runNode(t).URL(), [2]*testbed.Driver{build.StartGo(t), build.StartJS(t)}}
-	count := defaultFeatureSeeds
-	flag.Visit(func(f *flag.Flag) {
-		if f.Name == "seeds" {
-			count = *seeds
-		}
-	})
+	count := tier.Seeds(defaultFeatureSeeds)
 	found := runSeeds(t, count, func(t reporter, seed int) { playFeatures(t, s, runNode, seed) })
 	s.checkLeaks(t, found)
 	found.summarize(t, lostOnClose, gaveUp)

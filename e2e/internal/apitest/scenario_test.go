@@ -63,12 +63,12 @@ func (s *scenario) note(format string, args ...any) {
 
 // dump prints the steps of a failed seed, and the events too when it runs alone.
 func (s *scenario) dump() {
-	if !s.t.Failed() && *seeds > 1 {
+	if !s.t.Failed() && !runsOneSeed() {
 		return
 	}
 	for _, run := range s.runs {
 		for _, e := range run.Events() {
-			if e.Kind != control.Done && (*seeds == 1 || e.Error != "") {
+			if e.Kind != control.Done && (runsOneSeed() || e.Error != "") {
 				s.note("%s at %s: %s %s %s %s", run.Address, run.URL[:26], e.Kind, e.ID, e.Outcome, e.Error)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/hyroute/hyroute/internal/testbed/control"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // The kinds of fault that a failure is reported as.
@@ -50,7 +51,7 @@ func (r reporter) Fatalf(format string, args ...any) { r.fault(wrong, format, ar
 
 func TestSeeds(t *testing.T) {
 	s := startSystem(t)
-	found := runSeeds(t, *seeds, func(t reporter, seed int) { play(t, s, seed) })
+	found := runSeeds(t, tier.Seeds(defaultSeeds), func(t reporter, seed int) { play(t, s, seed) })
 	t.Run("left on the node", func(t *testing.T) {
 		observer := s.drivers[0].Connect(t, control.Options{URL: s.node})
 		if count := observer.Do("consumers", "").Body; count != "0" {
@@ -66,7 +67,7 @@ func runSeeds(t *testing.T, count int, play func(t reporter, seed int)) *finding
 	found := &findings{byKind: map[string][]string{}}
 	var running sync.WaitGroup
 	slots := make(chan struct{}, max(*workers, 1))
-	for seed := *firstSeed; seed < *firstSeed+count; seed++ {
+	for seed := tier.FirstSeed(); seed < tier.FirstSeed()+count; seed++ {
 		slots <- struct{}{}
 		running.Go(func() {
 			defer func() { <-slots }()

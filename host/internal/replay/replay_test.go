@@ -9,6 +9,7 @@ import (
 	"github.com/tetratelabs/wazero"
 
 	"github.com/hyroute/hyroute/host/machine"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/engine"
 )
 
@@ -54,9 +55,7 @@ func restoreChanged(snapshot []byte) (machine.Machine, error) {
 }
 
 func TestJournalIsReplayedByACoreThatReproducesIt(t *testing.T) {
-	if testing.Short() {
-		t.Skip("compiles a module several times")
-	}
+	tier.Integration(t)
 	j := releasedJournal(t, firstRelease)
 	for name, test := range map[string]struct {
 		restore             func([]byte) (machine.Machine, error)
@@ -83,9 +82,7 @@ func TestJournalIsReplayedByACoreThatReproducesIt(t *testing.T) {
 }
 
 func TestJournalOfTheLastReleaseOutlivesAChangedCore(t *testing.T) {
-	if testing.Short() {
-		t.Skip("compiles a module twice")
-	}
+	tier.Integration(t)
 	result, err := Run(releasedJournal(t, releases()[0]), restoreChanged)
 	if err != nil || !result.Migrated || !bytes.HasPrefix(result.Effects[2], []byte("settle msg=1 outcome=delivered")) {
 		t.Errorf("got %+v, %v", result, err)

@@ -6,14 +6,13 @@ import (
 	"testing"
 
 	"github.com/hyroute/hyroute/host/machine"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // The snapshot has a message in flight to an offline owner, and the journal another. The current core must keep
 // looking for a new owner, and settle both messages at their deadlines.
 func TestStateOfRelease040WithAnOfflineOwnerResumes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("compiles a module")
-	}
+	tier.Integration(t)
 	old, err := startArchived("0.4.0")
 	if err != nil {
 		t.Fatal(err)

@@ -5,7 +5,6 @@ package rooms
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -15,10 +14,9 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/message"
 )
-
-var seeds = flag.Int("seeds", 100, "how many seeds the tests with a faulty node run")
 
 const steps = 60
 
@@ -60,7 +58,9 @@ type run struct {
 }
 
 func eachSeed(t *testing.T, test func(run)) {
-	for seed := uint64(1); seed <= uint64(*seeds) && !t.Failed(); seed++ {
+	first := uint64(tier.FirstSeed())
+	end := first + uint64(tier.Seeds(100))
+	for seed := first; seed < end && !t.Failed(); seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { test(run{newFaultyNode(t), rand.New(rand.NewPCG(seed, 0)), seed%4 == 0}) })
 		})

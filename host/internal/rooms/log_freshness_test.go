@@ -11,6 +11,7 @@ import (
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/host/internal/rooms/stored"
 	"github.com/hyroute/hyroute/internal/roomwire"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -223,6 +224,7 @@ func (l *logRun) act(step int) {
 }
 
 func TestFaultyNodeWithTheLog(t *testing.T) {
+	tier.Integration(t)
 	eachSeed(t, func(r run) {
 		r.log.released = r.random.IntN(3) == 0
 		var members []*Membership

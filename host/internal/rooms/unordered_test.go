@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/internal/roomwire"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -64,6 +65,7 @@ func (p *lossyPath) setLoss(percent int) int {
 }
 
 func TestFaultyNodeWithDatagrams(t *testing.T) {
+	tier.Integration(t)
 	eachSeed(t, func(r run) {
 		r.direct = &lossyPath{node: r.faultyNode, random: rand.New(rand.NewPCG(r.random.Uint64(), 0))}
 		r.options.DirectLimit = 16

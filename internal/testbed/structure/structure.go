@@ -14,6 +14,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // Package is a type-checked package, without its tests.
@@ -27,6 +29,7 @@ type Package struct {
 // Load type-checks the packages that match a pattern of the go command, such as "." or "./...".
 func Load(t *testing.T, pattern string) (packages []Package) {
 	t.Helper()
+	tier.Integration(t)
 	const format = "{{.ImportPath}}\t{{.Export}}\t{{if and .GoFiles (not .DepOnly)}}{{.Dir}}{{end}}"
 	list, err := exec.Command("go", "list", "-export", "-deps", "-f", format, pattern).Output()
 	check(t, err)

@@ -6,6 +6,7 @@ package tier
 
 import (
 	"fmt"
+	"iter"
 	"os"
 	"strconv"
 	"testing"
@@ -58,6 +59,18 @@ func Seeds(usual int) int { return number("SEEDS", usual, 1) }
 
 // FirstSeed returns the seed with which a test begins: FIRST_SEED, or else 1.
 func FirstSeed() int { return number("FIRST_SEED", 1, 0) }
+
+// EachSeed yields the seeds of a test that counts from 0, unless FIRST_SEED is set.
+func EachSeed(usual int) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		first := number("FIRST_SEED", 0, 0)
+		for i := range Seeds(usual) {
+			if !yield(uint64(first + i)) {
+				return
+			}
+		}
+	}
+}
 
 // chosen reads TIER at each call, because the cache of `go test` misses variables that are read before the tests begin.
 func chosen() level {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/engine"
 	"github.com/hyroute/hyroute/node/engine/enginetest"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn/natstest"
@@ -114,9 +115,7 @@ func TestEngineOnOneServer(t *testing.T) {
 }
 
 func TestEngineOnThreeServers(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for elections")
-	}
+	tier.Integration(t)
 	t.Parallel()
 	conform(t, natstest.Cluster(t)...)
 }

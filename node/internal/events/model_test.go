@@ -2,7 +2,6 @@ package events
 
 import (
 	"cmp"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -12,13 +11,9 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/storage/journal/journaltest"
-)
-
-var (
-	seeds     = flag.Int("seeds", 20, "how many seeds the model test plays")
-	firstSeed = flag.Int("first", 1, "the first seed")
 )
 
 const (
@@ -59,12 +54,14 @@ type run struct {
 }
 
 func TestEventsAreTrueAndConverge(t *testing.T) {
+	tier.Integration(t)
 	tally := map[string]int{}
-	for seed := *firstSeed; seed < *firstSeed+*seeds && !t.Failed(); seed++ {
+	seeds := tier.Seeds(20)
+	for seed := tier.FirstSeed(); seed < tier.FirstSeed()+seeds && !t.Failed(); seed++ {
 		synctest.Test(t, func(t *testing.T) { newRun(t, seed, tally).play() })
 	}
 	for _, kind := range []string{userOffline, memberLeft, roomVacated, logChanged, logDeleted, "failovers", "notices"} {
-		if tally[kind] == 0 && *seeds >= 10 {
+		if tally[kind] == 0 && seeds >= 10 {
 			t.Errorf("no seed had %s", kind)
 		}
 	}
@@ -73,7 +70,7 @@ func TestEventsAreTrueAndConverge(t *testing.T) {
 
 func newRun(t *testing.T, seed int, tally map[string]int) *run {
 	r := &run{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), t: t, users: &users{online: map[Subject]bool{}}}
-	r.logf("seed %d; repeat it with -first %[1]d -seeds 1", seed)
+	r.logf("seed %d; repeat it with FIRST_SEED=%[1]d SEEDS=1", seed)
 	groups := [][]string{{"rooms", "members"}, {"rooms", "members"}, {"rooms"}, {"members"}}[r.IntN(4)]
 	r.settings.Events.Publish = append(groups, "users", "logs")
 	r.chooseLimit(seed)

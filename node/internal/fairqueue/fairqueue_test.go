@@ -3,13 +3,15 @@ package fairqueue
 import (
 	"math/rand/v2"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 type item struct{ flow, number, size int }
 
 func TestBusyFlowsGetEqualBytesInOrder(t *testing.T) {
 	const flows, largest = 5, 4000
-	for seed := range uint64(50) {
+	for seed := range tier.EachSeed(50) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		var q Queue[int, item]
 		for flow := range flows {

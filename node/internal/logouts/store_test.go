@@ -11,6 +11,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/destinations"
@@ -75,6 +76,7 @@ func signed(claims jwt.MapClaims) string {
 }
 
 func TestAnOldTokenNeverWorksAgainAndOldLogoutsAreBounded(t *testing.T) {
+	tier.Integration(t)
 	for _, maxAge := range []time.Duration{0, 10 * time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
 			log := &journaltest.Log{}

@@ -7,12 +7,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 )
 
 // inShiftedCluster runs a test for each seed, in a cluster of three whose timers are shifted against each other.
 func inShiftedCluster(t *testing.T, reroutes bool, test func(*testing.T, *virtualCluster, *rand.Rand)) {
-	for seed := range uint64(max(*moveSeeds, 4)) {
+	for seed := range tier.EachSeed(4) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				random := rand.New(rand.NewPCG(seed, 0))

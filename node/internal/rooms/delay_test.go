@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // delays broadcasts count messages of about size bytes at an interval, and returns their sorted times of transit.
@@ -31,6 +32,7 @@ func delays(from, to *member, count, size int, interval time.Duration) (sorted [
 }
 
 func TestSteadyBroadcastsTakeOnlyTheLinksDelay(t *testing.T) {
+	tier.Integration(t)
 	onBothRoutes(t, inBubble(func(t *testing.T, directLimit int) {
 		s := startBubbleSite(t, "")
 		o := host.JoinOptions{DirectLimit: &directLimit}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/budget"
 )
 
@@ -218,9 +219,7 @@ func sendLarge(a, b *member, n int) {
 }
 
 func TestStalledMemberHoldsUpNobodyAndIsTold(t *testing.T) {
-	if testing.Short() {
-		t.Skip("sends 120 MiB")
-	}
+	tier.Integration(t)
 	for name, test := range map[string]struct {
 		directLimit int
 		yaml        string
@@ -267,9 +266,7 @@ func TestPacketsFromBeforeAnEvictionDisplaceNoLaterOnes(t *testing.T) {
 }
 
 func TestRecoveryEndsEarlyWhenAllAreBack(t *testing.T) {
-	if testing.Short() {
-		t.Skip("sends 40 MiB")
-	}
+	tier.Integration(t)
 	t.Parallel()
 	s := startSite(t, longGrace, "")
 	a, b := s.join("a", 0, host.Options{}), s.join("b", 0, host.Options{})
@@ -280,9 +277,7 @@ func TestRecoveryEndsEarlyWhenAllAreBack(t *testing.T) {
 }
 
 func TestUnreadMessagesAreBounded(t *testing.T) {
-	if testing.Short() {
-		t.Skip("sends 40 MiB")
-	}
+	tier.Integration(t)
 	s := startSite(t, longGrace, "")
 	a, b, c := s.trio(0)
 	flood(a, b)

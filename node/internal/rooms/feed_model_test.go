@@ -2,7 +2,6 @@ package rooms
 
 import (
 	"encoding/binary"
-	"flag"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -13,12 +12,11 @@ import (
 	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/internal/fanout"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
-
-var feedSeeds = flag.Int("feed-seeds", 40, "how many seeds the model of a feed runs")
 
 // A modelSocket is a connection that delivers in order until it ends.
 type modelSocket struct {
@@ -227,8 +225,10 @@ func (m *feedModel) drain() {
 }
 
 func TestFeedDeliversOnceAndInOrderWhateverTheSocketLoses(t *testing.T) {
+	tier.Integration(t)
+	seeds := tier.Seeds(40)
 	bySocket := 0
-	for seed := range uint64(*feedSeeds) {
+	for seed := range tier.EachSeed(seeds) {
 		synctest.Test(t, func(t *testing.T) {
 			m := newFeedModel(t)
 			m.service.mu.Lock()
@@ -249,7 +249,7 @@ func TestFeedDeliversOnceAndInOrderWhateverTheSocketLoses(t *testing.T) {
 			bySocket += m.bySocket
 		})
 	}
-	if bySocket < 20**feedSeeds {
+	if bySocket < 20*seeds {
 		t.Errorf("only %d packets took the socket", bySocket)
 	}
 }

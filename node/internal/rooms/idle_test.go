@@ -9,6 +9,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // connectOver connects a client through a router of its own, with this delay in each direction.
@@ -75,6 +76,7 @@ func TestIdleMembersFollowTheirRoomFromAFailedNode(t *testing.T) {
 }
 
 func TestEveryMemberOfACrowdThatDisconnectsIsRemoved(t *testing.T) {
+	tier.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := startBubbleSite(t, "")
 		crowd := make([]*client, 300) // more than Runtime.Events would hold

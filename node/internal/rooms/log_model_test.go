@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/server"
 )
 
@@ -121,8 +122,9 @@ func (r *logRun) run(rounds int) {
 }
 
 func TestLogModel(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
-	for seed := range uint64(3) {
+	for seed := range tier.EachSeed(3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			s := newSite(t, server.Config{DataDir: t.TempDir(), RoomGrace: longGrace})
@@ -144,9 +146,7 @@ func TestLogModel(t *testing.T) {
 }
 
 func TestLogOnACluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for elections")
-	}
+	tier.Integration(t)
 	t.Parallel()
 	routes := ports.Reserve(t, 3)
 	var sites []*site

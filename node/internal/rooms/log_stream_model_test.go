@@ -3,7 +3,6 @@ package rooms_test
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -18,12 +17,11 @@ import (
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
 	"github.com/hyroute/hyroute/internal/testbed/logclient"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/server"
 	"github.com/hyroute/hyroute/runtime/message"
 )
-
-var streamSeeds = flag.Int("stream-seeds", 12, "how many seeds the model of pipelined and pushed entries runs")
 
 const (
 	modelEntryLimit = 6000
@@ -48,7 +46,7 @@ type streamRun struct {
 // TestStreamModel checks that a log has exactly the confirmed entries, each writer's in order, and that every follower
 // gets that same sequence. Rate limits and entries that are too big refuse batches in the middle of a pipeline.
 func TestStreamModel(t *testing.T) {
-	for seed := range uint64(*streamSeeds) {
+	for seed := range tier.EachSeed(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				t.Cleanup(func() { time.Sleep(time.Minute) }) // lets the last timers run

@@ -1,7 +1,6 @@
 package rooms_test
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -14,10 +13,9 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/message"
 )
-
-var moveSeeds = flag.Int("move-seeds", 1, "seeds for TestMovesLoseNothing")
 
 // A ledger checks that members get what each sender says, once and in order. Senders count from 0.
 type ledger struct {
@@ -143,9 +141,9 @@ func (l *ledger) awaitReturns() {
 // messages once and in order, also those of callers of the HTTP API and of visitors that leave at once.
 func TestMovesLoseNothing(t *testing.T) {
 	t.Parallel()
-	for seed := range *moveSeeds {
+	for seed := range tier.EachSeed(1) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { testMoves(t, rand.New(rand.NewPCG(uint64(seed), 0))) })
+			synctest.Test(t, func(t *testing.T) { testMoves(t, rand.New(rand.NewPCG(seed, 0))) })
 		})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // A counter is a member that counts aloud, and checks that each hole in the others' numbers follows a gap.
@@ -49,7 +50,7 @@ func (c *counter) count() {
 // TestOutagesLoseNothingSilently mixes restarts of the node with outages of members, around the grace period.
 func TestOutagesLoseNothingSilently(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(max(*moveSeeds, 10)) {
+	for seed := range tier.EachSeed(10) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { testOutages(t, rand.New(rand.NewPCG(seed, 0))) })
 		})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/roomwire"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 func wantAnswer(t *testing.T, got, status string, parts ...string) {
@@ -92,9 +93,7 @@ func TestJoinNeedsTheOwnersTicket(t *testing.T) {
 
 // TestCrashes silences the owner, and then the node that has a room.
 func TestCrashes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for timeouts")
-	}
+	tier.Integration(t)
 	t.Parallel()
 	c := startCluster(t, 3, 2*time.Second, "")
 	owner := c.owner()

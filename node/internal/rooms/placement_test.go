@@ -3,10 +3,12 @@ package rooms
 import (
 	"math/rand/v2"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 func TestBalanceIsEvenAndMovesLittle(t *testing.T) {
-	for seed := range uint64(500) {
+	for seed := range tier.EachSeed(500) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		nodes, skip := 1+random.IntN(80), partitionSet(random.Uint64()&random.Uint64())
 		var present [Partitions]int

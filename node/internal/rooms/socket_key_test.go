@@ -8,6 +8,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/feedwire"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // startPairForHours returns two members on a node in virtual time, whose calls have no deadline.
@@ -28,6 +29,7 @@ func feedNumber(a, b *member) uint64 {
 }
 
 func TestAFeedGetsANewKeyEachHourWithoutAnEvent(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()

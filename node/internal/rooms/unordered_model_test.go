@@ -1,7 +1,6 @@
 package rooms_test
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -13,11 +12,10 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/server"
 )
-
-var matchSeeds = flag.Int("match-seeds", 24, "how many seeds the model of unordered values and timeouts runs")
 
 const matchTick = 33 * time.Millisecond
 
@@ -103,8 +101,9 @@ func (p *player) newestOf(sender *player, key string) (newest move, lost bool) {
 // TestMatchModel checks that values of a key come in order and once, that the last one arrives, and that members with a
 // timeout never have two hosts. Links are slow, stall and break; secrets, policies and rate limits are drawn too.
 func TestMatchModel(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
-	for seed := range uint64(*matchSeeds) {
+	for seed := range tier.EachSeed(24) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 5))
 			settings := new(destinations.Config)

@@ -6,10 +6,12 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 func TestEachQueueRunsItsTasksInOrder(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range tier.EachSeed(20) {
 		synctest.Test(t, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			var queues Queues

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 const year = 365 * 24 * time.Hour
@@ -128,7 +130,7 @@ func TestAgeOfAStoredTime(t *testing.T) {
 }
 
 func TestForwardStepsNeverAgeAnything(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range tier.EachSeed(200) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		m := newMachine()
 		stored := map[time.Time]time.Duration{} // with the real time that had elapsed

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // connection delivers pieces in order, at its own pace, until it dies.
@@ -18,7 +20,7 @@ type connection struct {
 
 // Every frame arrives whole, whichever connections are slow, die silently or are closed, while one still works.
 func TestFramesSurviveTheLossOfConnections(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range tier.EachSeed(60) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		now := time.Unix(0, 0)
 		var scheduler Scheduler

@@ -2,16 +2,15 @@ package mesh
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
-)
 
-var seeds = flag.Int("seeds", 10, "how many histories of links to generate")
+	"github.com/hyroute/hyroute/internal/testbed/tier"
+)
 
 // settled is longer than any hold.
 const settled = (maxHold + 5) * timeout
@@ -118,7 +117,8 @@ func (w *network) checkService(t *testing.T) {
 
 // Whatever happens to the links, the nodes in service soon all reach each other, and stay. All serve that can.
 func TestNodesInServiceReachEachOther(t *testing.T) {
-	for seed := range uint64(*seeds) {
+	tier.Integration(t)
+	for seed := range tier.EachSeed(10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var w network

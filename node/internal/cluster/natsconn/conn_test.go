@@ -6,6 +6,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn/natstest"
 )
@@ -39,9 +40,7 @@ func TestDomainsHaveDistinctNames(t *testing.T) {
 }
 
 func TestClusterSharesBuckets(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for elections")
-	}
+	tier.Integration(t)
 	var last uint64
 	for _, s := range natstest.Cluster(t) {
 		c := s.Connect("example.org")

@@ -3,6 +3,8 @@ package natsconn
 import (
 	"math/rand/v2"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // history returns the content of a stream after each entry of a Raft log that adds and deletes messages.
@@ -24,7 +26,7 @@ func history(random *rand.Rand, entries int) (counts []streamCount) {
 
 // However the three replicas lag, a whole one never seems to lack messages, and a gap shows once writes pause.
 func TestCountsShowAGapAndNothingElse(t *testing.T) {
-	for seed := range uint64(500) {
+	for seed := range tier.EachSeed(500) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		counts := history(random, 400)
 		gap := seed % 2

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // follow checks a replica once a second. The leader stores one record a second, and the replica has the records that
@@ -24,7 +26,7 @@ func follow(p *progress, seconds int, lag func(second int) int, answered func(se
 func always(int) bool { return true }
 
 func TestReplicaStaysCurrentUnderLoadAndElections(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range tier.EachSeed(200) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		lag := func(int) int { return 1 + random.IntN(8) }
 		answered := func(int) bool { return random.IntN(3) > 0 }

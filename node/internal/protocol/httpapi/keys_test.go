@@ -15,6 +15,7 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed/ports"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/server"
 )
@@ -219,9 +220,7 @@ func TestARestartFreesTheKeyOfACallThatReachedNobody(t *testing.T) {
 }
 
 func TestCluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for elections")
-	}
+	tier.Integration(t)
 	t.Parallel()
 	members, sites := ports.Reserve(t, 3), make([]site, 3)
 	var group sync.WaitGroup

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/server"
@@ -69,7 +70,7 @@ func TestEveryPageSizeAndPositionGivesTheStateThatAMemberHas(t *testing.T) {
 	t.Parallel()
 	s := start(t, server.Config{Settings: withLogins()})
 	var seeds sync.WaitGroup // side by side, because a reader pauses after its own entries
-	for seed := range uint64(8) {
+	for seed := range tier.EachSeed(8) {
 		seeds.Go(func() { checkPages(t, s, seed) })
 	}
 	seeds.Wait()

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/server"
 )
 
@@ -34,11 +35,10 @@ func (s site) behindProxy() site {
 }
 
 func TestEverythingThroughAProxyThatMergesSlashes(t *testing.T) {
-	if *proxied || testing.Short() {
-		t.Skip("runs the other tests again")
-	}
+	tier.Integration(t)
 	t.Parallel()
-	again := exec.CommandContext(t.Context(), os.Args[0], "-proxied", "-test.short")
+	again := exec.CommandContext(t.Context(), os.Args[0], "-proxied")
+	again.Env = append(os.Environ(), "TIER=unit")
 	if output, err := again.CombinedOutput(); err != nil {
 		t.Errorf("%v:\n%s", err, output)
 	}

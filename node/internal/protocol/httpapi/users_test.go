@@ -18,6 +18,7 @@ import (
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/ports"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/server"
@@ -175,9 +176,7 @@ func TestALogoutOutlastsARestartAndAnExport(t *testing.T) {
 }
 
 func TestUsersOfACluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for elections")
-	}
+	tier.Integration(t)
 	t.Parallel()
 	members, sites, configs := ports.Reserve(t, 3), make([]site, 3), make([]server.Config, 3)
 	var group sync.WaitGroup

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/broker"
 )
 
@@ -229,7 +230,7 @@ func TestConnectionsAreReusedAndRequestsBounded(t *testing.T) {
 
 // Whatever the endpoint does, each message is accepted once or becomes a dead letter, and a group keeps its order.
 func TestGroupsKeepTheirOrderThroughFailures(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range tier.EachSeed(8) {
 		var mu sync.Mutex
 		random, accepted, last := rand.New(rand.NewPCG(seed, 0)), map[string]int{}, map[string]int{}
 		pick := func(n int) int {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hyroute/hyroute/internal/nonblocking"
 	"github.com/hyroute/hyroute/internal/roomwire"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/storage/blob"
 	"github.com/hyroute/hyroute/node/internal/storage/blob/blobtest"
@@ -62,8 +63,9 @@ type spaceModel struct {
 // TestDeletingFreesSpace checks, for any sizes and order, that the files stay within the limit, that the room of
 // deleted logs can be used again, that the other logs stay whole, and that the moving ends.
 func TestDeletingFreesSpace(t *testing.T) {
+	tier.Integration(t)
 	kills := 0
-	for seed := range uint64(*seeds / 4) {
+	for seed := range tier.EachSeed(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := newSpaceModel(t, seed)

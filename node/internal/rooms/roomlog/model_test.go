@@ -2,7 +2,6 @@ package roomlog
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/storage/blob"
@@ -21,8 +21,6 @@ import (
 )
 
 const modelLimit = 3000
-
-var seeds = flag.Int("seeds", 50, "how many seeds of the model to run")
 
 var modelRooms = []string{"document", "chat"}
 
@@ -70,8 +68,9 @@ type model struct {
 
 // TestModel checks that a log has exactly what it accepted, whatever is repeated, refused, replaced or interrupted.
 func TestModel(t *testing.T) {
+	tier.Integration(t)
 	seen := map[string]int{}
-	for seed := range uint64(*seeds) {
+	for seed := range tier.EachSeed(50) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := &model{random: rand.New(rand.NewPCG(seed, 1)), seen: seen}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn/natstest"
@@ -21,7 +22,7 @@ const diskVariable = "HYROUTE_TEST_DISK"
 func withSmallDisk(t *testing.T, test func()) {
 	if dir := os.Getenv(diskVariable); dir != "" {
 		if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=32m"); err != nil {
-			t.Skip("cannot mount a tmpfs:", err)
+			tier.Unsupported(t, "cannot mount a tmpfs: %v", err)
 		}
 		t.Setenv("TMPDIR", dir)
 		t.Setenv("GOTMPDIR", dir)
@@ -39,7 +40,7 @@ func withSmallDisk(t *testing.T, test func()) {
 	if _, ran := errors.AsType[*exec.ExitError](err); ran {
 		t.Fatalf("%s", output)
 	} else if err != nil || strings.Contains(string(output), "--- SKIP") {
-		t.Skipf("needs user namespaces: %v %s", err, output)
+		tier.Unsupported(t, "needs user namespaces: %v %s", err, output)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
@@ -102,9 +103,7 @@ func TestFailedReadIsRepeated(t *testing.T) {
 }
 
 func TestBacklogIsReadOnAClusterThatLostAMember(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for elections")
-	}
+	tier.Integration(t)
 	servers, bodies := natstest.Cluster(t), pagedBodies()
 	s := newSite(t, servers[0])
 	s.openPaging().sendEach("q", bodies)

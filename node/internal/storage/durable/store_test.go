@@ -16,6 +16,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/broker/brokertest"
@@ -133,9 +134,7 @@ func TestOneServer(t *testing.T) {
 }
 
 func TestThreeReplicas(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for elections")
-	}
+	tier.Integration(t)
 	servers := natstest.Cluster(t)
 	t.Run("conformance", func(t *testing.T) { conform(t, servers[0]) })
 	t.Run("fencing", func(t *testing.T) { fence(newSite(t, servers[0])) })

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 	"github.com/hyroute/hyroute/node/internal/storage/journal/journaltest"
 )
@@ -107,7 +108,7 @@ func (s store) fill(size int, reserve bool) (all []journal.Ref) {
 
 // Whatever was admitted and stays, the room of everything else comes back.
 func TestCompactionAlwaysMakesProgress(t *testing.T) {
-	for seed := range uint64(4) {
+	for seed := range tier.EachSeed(4) {
 		synctest.Test(t, func(t *testing.T) {
 			random, s := rand.New(rand.NewPCG(seed, 0)), openStore(t)
 			var kept []uint64
@@ -206,7 +207,7 @@ func (l *limitedLog) Append(ctx context.Context, record []byte, keep uint64) (ui
 // However little room is left, a journal that nobody changes stops writing.
 func TestCompactionComesToRest(t *testing.T) {
 	seeds := []uint64{2466} // every segment that it writes again takes two records
-	for seed := range uint64(300) {
+	for seed := range tier.EachSeed(300) {
 		seeds = append(seeds, seed)
 	}
 	for _, seed := range seeds {
@@ -274,7 +275,7 @@ func (l *swingingLog) Append(ctx context.Context, record []byte, keep uint64) (u
 // With the reserve nearly gone, one change makes the journal write each entry at most once more.
 func TestCompactionEndsInTheLastOfTheReserve(t *testing.T) {
 	compactions := uint64(0)
-	for seed := range uint64(200) {
+	for seed := range tier.EachSeed(200) {
 		synctest.Test(t, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 1))
 			log, slack := &swingingLog{random: rand.New(rand.NewPCG(seed, 2))}, int64(4<<10)<<(seed%5)

@@ -15,6 +15,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn"
 	"github.com/hyroute/hyroute/node/internal/storage/natsfiles"
 )
@@ -77,6 +78,7 @@ func TestTheServerVersionIsVerified(t *testing.T) {
 
 // This test also fails if a new version of NATS changes the format of its files.
 func TestEveryChangedBitIsFound(t *testing.T) {
+	tier.Integration(t)
 	folder, block, content := newFolder(t)
 	if found := check(t, folder); len(found) > 0 {
 		t.Fatal(found)

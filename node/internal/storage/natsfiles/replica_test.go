@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn/natstest"
 	"github.com/hyroute/hyroute/node/internal/storage/natsfiles"
 )
@@ -119,6 +120,7 @@ func (r *replicated) expectExactGaps(folder natsfiles.Folder, snapshot uint64) {
 }
 
 func TestAMemberFindsItsOwnGaps(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	const snapshot, large = 24, 900 << 10 // four messages fill a file
 	r := newReplicated(t)

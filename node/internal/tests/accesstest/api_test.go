@@ -15,6 +15,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
@@ -68,25 +69,25 @@ type apiRun struct {
 }
 
 func TestAPIOnOneNode(t *testing.T) {
+	tier.Integration(t)
 	playAPI(t, seedCount(seedsAtOnce, 4), func() *site { return newSite(t, 1) })
 }
 
 func TestAPIWithRestarts(t *testing.T) {
+	tier.Integration(t)
 	playAPI(t, seedCount(4, 20), func() *site { return newRestartingSite(t) })
 }
 
 func TestAPIOnACluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for elections")
-	}
+	tier.Integration(t)
 	playAPI(t, seedCount(4, 10), func() *site { return newCluster(t) })
 }
 
 func playAPI(t *testing.T, count int, setUp func() *site) {
 	t.Parallel()
-	s, total, end := setUp(), map[string]int{}, *firstSeed+max(count, 1)
+	s, total, end := setUp(), map[string]int{}, tier.FirstSeed()+count
 	s.start()
-	for first := *firstSeed; first < end; first += seedsAtOnce {
+	for first := tier.FirstSeed(); first < end; first += seedsAtOnce {
 		var runs []*apiRun
 		for seed := first; seed < min(first+seedsAtOnce, end); seed++ {
 			runs = append(runs, &apiRun{run: newRun(s, seed, map[string]int{}), messages: make(chan string, 1000)})

@@ -15,6 +15,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/server"
@@ -64,17 +65,17 @@ type directRun struct {
 }
 
 func TestDirectPathsOnOneNode(t *testing.T) {
+	tier.Integration(t)
 	playDirect(t, seedCount(24, 1), 12, func() *site { return newSite(t, 1) })
 }
 
 func TestDirectPathsOnADurableNode(t *testing.T) {
+	tier.Integration(t)
 	playDirect(t, seedCount(8, 10), 4, func() *site { return newRestartingSite(t) })
 }
 
 func TestDirectPathsOnACluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for elections")
-	}
+	tier.Integration(t)
 	playDirect(t, seedCount(3, 20), 2, func() *site { return newCluster(t) })
 }
 
@@ -83,18 +84,18 @@ func playDirect(t *testing.T, count, sites int, setUp func() *site) {
 	t.Parallel()
 	var group sync.WaitGroup
 	var played atomic.Int32
-	tallies := make([]map[string]int, min(sites, max(count, 1)))
+	tallies := make([]map[string]int, min(sites, count))
 	for i := range tallies {
 		s := setUp()
 		s.start()
 		tallies[i] = map[string]int{}
 		group.Go(func() {
-			for n := int(played.Add(1)); n <= max(count, 1) && !t.Failed(); n = int(played.Add(1)) {
-				seed := *firstSeed + n - 1
+			for n := int(played.Add(1)); n <= count && !t.Failed(); n = int(played.Add(1)) {
+				seed := tier.FirstSeed() + n - 1
 				g := &generator{Rand: rand.New(rand.NewPCG(uint64(seed), 2)), prefix: fmt.Sprint("s", seed)}
 				r := &directRun{generator: g, site: s, tally: tallies[i], delivered: make(chan *host.Message, 1000)}
 				if err := r.play(); err != nil {
-					t.Errorf("seed %d (repeat it with -first %[1]d -seeds 1): %v", seed, err)
+					t.Errorf("seed %d (repeat it with FIRST_SEED=%[1]d SEEDS=1): %v", seed, err)
 				}
 			}
 		})

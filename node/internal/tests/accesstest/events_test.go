@@ -11,6 +11,7 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/destinations"
 )
 
@@ -25,8 +26,9 @@ func (n name) aboutEvents() bool { return len(n) >= 2 && slices.Equal(n[:2], all
 
 // The other tests run with events too, so their wildcards would show a leak.
 func TestOnlyThePermittedReadEventsAndNobodyWritesThem(t *testing.T) {
+	tier.Integration(t)
 	tally := map[string]int{}
-	for seed := *firstSeed; seed < *firstSeed+seedCount(12, 10); seed++ {
+	for seed := tier.FirstSeed(); seed < tier.FirstSeed()+seedCount(12, 10); seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { // on a site of its own, since all seeds use these topics
 			s := newSite(t, 1)
 			s.settings.Events = destinations.Events{Publish: []string{"logs"}, LogInterval: time.Millisecond}

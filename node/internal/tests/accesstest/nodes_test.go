@@ -1,7 +1,6 @@
 package accesstest
 
 import (
-	"flag"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -10,14 +9,10 @@ import (
 
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/server"
-)
-
-var (
-	seeds     = flag.Int("seeds", 0, "seeds on one node; a tenth as many run on a cluster, and a twentieth with restarts")
-	firstSeed = flag.Int("first", 1, "the first seed")
 )
 
 const (
@@ -84,16 +79,16 @@ const seedsPerSite = 50
 // play runs seeds on sites of their own until one fails, and logs how often each kind of event happened.
 func play(t *testing.T, count int, setUp func(*testing.T) *site) {
 	var mu sync.Mutex
-	total, end := map[string]int{}, *firstSeed+max(count, 1)
+	total, end := map[string]int{}, tier.FirstSeed()+count
 	t.Cleanup(func() { t.Log(total) })
-	for first := *firstSeed; first < end; first += seedsPerSite {
+	for first := tier.FirstSeed(); first < end; first += seedsPerSite {
 		t.Run(fmt.Sprint("from ", first), func(t *testing.T) {
 			t.Parallel()
 			s, tally := setUp(t), map[string]int{}
 			s.start()
 			for seed := first; seed < min(first+seedsPerSite, end); seed++ {
 				if err := newRun(s, seed, tally).play(); err != nil {
-					t.Fatalf("seed %d (repeat it with -first %[1]d -seeds 1): %v", seed, err)
+					t.Fatalf("seed %d (repeat it with FIRST_SEED=%[1]d SEEDS=1): %v", seed, err)
 				}
 				tally["seeds"]++
 			}
@@ -106,17 +101,13 @@ func play(t *testing.T, count int, setUp func(*testing.T) *site) {
 	}
 }
 
+// seedCount gives a slow test its share of SEEDS.
 func seedCount(usual, divisor int) int {
-	if *seeds > 0 {
-		return *seeds / divisor
-	}
-	if testing.Short() {
-		return usual / 4
-	}
-	return usual
+	return max(tier.Seeds(usual*divisor)/divisor, 1)
 }
 
 func TestOneNode(t *testing.T) {
+	tier.Integration(t)
 	play(t, seedCount(100, 1), func(t *testing.T) *site {
 		s := newSite(t, 1)
 		s.addPeer()
@@ -125,6 +116,7 @@ func TestOneNode(t *testing.T) {
 }
 
 func TestRestarts(t *testing.T) {
+	tier.Integration(t)
 	play(t, seedCount(8, 20), newRestartingSite)
 }
 
@@ -136,9 +128,7 @@ func newRestartingSite(t *testing.T) *site {
 }
 
 func TestCluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for elections")
-	}
+	tier.Integration(t)
 	play(t, seedCount(5, 10), newCluster)
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -74,9 +75,10 @@ func (r *run) manageSubscription(u *user) {
 
 // The model checks what each subscription has afterwards, so it also finds a change to the wrong one.
 func TestSubscriptionsNeedTheManagePermission(t *testing.T) {
+	tier.Integration(t)
 	s, tally := newSite(t, 1), map[string]int{}
 	s.start()
-	for seed := *firstSeed; seed < *firstSeed+seedCount(24, 4); seed++ {
+	for seed := tier.FirstSeed(); seed < tier.FirstSeed()+seedCount(24, 4); seed++ {
 		r := newOperatorRun(t, s, seed, tally)
 		for range stepsPerSeed {
 			u, protocol := pick(r.generator, r.users[1:]...), pick(r.generator, testclient.Protocols...)
@@ -116,6 +118,7 @@ func newOperatorRun(t *testing.T, s *site, seed int, tally map[string]int) *run 
 
 // Two users have a subscription with the same name in each protocol, and both are in two shared ones.
 func TestSubscriptionsOfOneNameStayDistinct(t *testing.T) {
+	tier.Integration(t)
 	dir := t.TempDir()
 	s := newSite(t, 1)
 	s.configs[0].DataDir = dir

@@ -11,7 +11,6 @@
 package conservationtest
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -22,16 +21,15 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
 var (
-	seeds     = flag.Int("seeds", 0, "how many seeds to run")
-	firstSeed = flag.Int("first", 1, "the first seed")
-	binary    = flag.String("hyroute", "", "the absolute path of a hyroute command to test in place of this source")
-	old       = flag.Bool("old", false, "do without whenFull and the reasons of dead letters, which 0.2.0 lacks")
-	patience  = flag.Duration("patience", timeouts.Long, "how long a message may be missing before it counts as lost")
-	shrink    = flag.Bool("shrink", false, "look for fewer steps with which a seed fails alone")
+	binary   = flag.String("hyroute", "", "the absolute path of a hyroute command to test in place of this source")
+	old      = flag.Bool("old", false, "do without whenFull and the reasons of dead letters, which 0.2.0 lacks")
+	patience = flag.Duration("patience", timeouts.Long, "how long a message may be missing before it counts as lost")
+	shrink   = flag.Bool("shrink", false, "look for fewer steps with which a seed fails alone")
 )
 
 const (
@@ -109,7 +107,7 @@ func play(t *testing.T, first, count int, skip map[int]bool, disk mount) (runs [
 		onAll((*run).abandon)
 	}
 	if whole.err != nil {
-		t.Errorf("the full disk (repeat it with -first %d -seeds %d): %v", first, count, whole.err)
+		t.Errorf("the full disk (repeat it with FIRST_SEED=%d SEEDS=%d): %v", first, count, whole.err)
 	}
 	return runs, n.log.String()
 }
@@ -128,16 +126,13 @@ func shrunk(t *testing.T, r *run, disk mount) *run {
 }
 
 func TestConservation(t *testing.T) {
-	if testing.Short() {
-		playAll(t, seedsPerNode, nil)
-	} else {
-		playAll(t, 2*seedsPerNode, nil)
-	}
+	tier.Integration(t)
+	playAll(t, 2*seedsPerNode, nil)
 }
 
-// playAll runs the seeds that the flags ask for, or else the usual number.
+// playAll runs the seeds that SEEDS asks for, or else the usual number.
 func playAll(t *testing.T, usual int, disk mount) {
-	count := cmp.Or(*seeds, usual)
+	count := tier.Seeds(usual)
 	events := []string{"acknowledged", "dead letters", "requeued", "purged", "refused", "waiting"}
 	if disk != nil {
 		events = []string{"acknowledged", "wills", "sessions", "retained", "log entries", "refused by the disk"}
@@ -149,19 +144,19 @@ func playAll(t *testing.T, usual int, disk mount) {
 		events = append(events, "passed a stuck group", "passed a full subscription")
 	}
 	var mu sync.Mutex
-	total, end := map[string]int{}, *firstSeed+count
+	total, end := map[string]int{}, tier.FirstSeed()+count
 	t.Cleanup(func() {
 		t.Log(total)
 		if missed := missedStages(total); len(missed) > 0 && count >= 1000 && disk == nil && *binary == "" {
 			t.Errorf("no node was killed at these stages of moving a log: %v", missed)
 		}
 		for _, event := range events {
-			if total[event] == 0 && *seeds == 0 {
+			if total[event] == 0 && count >= usual && tier.FirstSeed() == 1 {
 				t.Errorf("no message was counted as %q", event)
 			}
 		}
 	})
-	for first := *firstSeed; first < end; first += seedsPerNode {
+	for first := tier.FirstSeed(); first < end; first += seedsPerNode {
 		t.Run(fmt.Sprint("from ", first), func(t *testing.T) {
 			t.Parallel()
 			runs, log := play(t, first, min(seedsPerNode, end-first), nil, disk)
@@ -172,7 +167,7 @@ func playAll(t *testing.T, usual int, disk mount) {
 					if *shrink && !t.Failed() {
 						r = shrunk(t, r, disk)
 					}
-					t.Errorf("seed %d (repeat it with -first %d -seeds %d): %v", r.seed, first, len(runs), r.err)
+					t.Errorf("seed %d (repeat it with FIRST_SEED=%d SEEDS=%d): %v", r.seed, first, len(runs), r.err)
 				}
 				for event, n := range r.tally {
 					total[event] += n

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 const namespaceVariable = "HYROUTE_TEST_NAMESPACE"
@@ -15,6 +17,7 @@ const namespaceVariable = "HYROUTE_TEST_NAMESPACE"
 // TestSmallDisk gives each node a file system of its own, and fills it. Mounting one needs a private namespace, so the
 // test runs itself again in one.
 func TestSmallDisk(t *testing.T) {
+	tier.Integration(t)
 	if os.Getenv(namespaceVariable) != "" {
 		playAll(t, seedsPerNode, mountDisk)
 		t.Run("deleted logs", func(t *testing.T) { deletingFreesTheDisk(t, mountDisk) })
@@ -31,7 +34,7 @@ func TestSmallDisk(t *testing.T) {
 	if _, ran := errors.AsType[*exec.ExitError](err); ran {
 		t.Fatalf("%s", output)
 	} else if err != nil || strings.Contains(string(output), "--- SKIP") {
-		t.Skipf("needs user namespaces: %v %s", err, output)
+		tier.Unsupported(t, "needs user namespaces: %v %s", err, output)
 	}
 	t.Logf("%s", output)
 }
@@ -39,7 +42,7 @@ func TestSmallDisk(t *testing.T) {
 func mountDisk(t *testing.T, size int) string {
 	folder := t.TempDir()
 	if err := syscall.Mount("tmpfs", folder, "tmpfs", 0, fmt.Sprint("size=", size)); err != nil {
-		t.Skip("cannot mount a tmpfs:", err)
+		tier.Unsupported(t, "cannot mount a tmpfs: %v", err)
 	}
 	t.Cleanup(func() { must(0, syscall.Unmount(folder, syscall.MNT_DETACH)) })
 	return folder

@@ -3,7 +3,6 @@ package conservationtest
 import (
 	"cmp"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -18,9 +17,8 @@ import (
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/ports"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
-
-var outage = flag.Duration("outage", 0, "how long TestWebhookOutage keeps the endpoint down at least, such as 1m")
 
 // outageConfig leaves the retries at their defaults.
 const outageConfig = `
@@ -197,10 +195,11 @@ func (d domain) witness(receive func(*testclient.Delivery)) testclient.Client {
 // The endpoint is silent, then refuses connections, then fails every request, while the queue owner is killed twice.
 // Every message and event must arrive, and a repeat must have the ID of the first request.
 func TestWebhookOutage(t *testing.T) {
+	tier.Integration(t)
 	for name, size := range map[string]int{"one node": 1, "cluster": 3} {
 		t.Run(name, func(t *testing.T) {
-			if size > 1 && *outage == 0 {
-				t.Skip("two failovers take half a minute; give -outage")
+			if size > 1 {
+				tier.Long(t) // two failovers take half a minute
 			}
 			t.Parallel()
 			var r run
@@ -226,16 +225,16 @@ func playOutage(t *testing.T, size int) {
 	d.killOwner()
 	b.close()
 	names = append(names, d.send(1)...)
-	time.Sleep(time.Until(began.Add(*outage / 3)))
+	time.Sleep(time.Until(began.Add(leastOutage() / 3)))
 	b.listen(http.StatusInternalServerError)
 	names = append(names, d.send(2)...)
 	b.awaitAll(&b.seen, names)
-	time.Sleep(time.Until(began.Add(*outage * 2 / 3)))
+	time.Sleep(time.Until(began.Add(leastOutage() * 2 / 3)))
 
 	names = append(names, d.send(3)...)
 	d.killOwner()
 	names = append(names, d.send(4)...)
-	time.Sleep(time.Until(began.Add(*outage)))
+	time.Sleep(time.Until(began.Add(leastOutage())))
 	down := time.Since(began)
 	b.listen(http.StatusOK)
 	b.awaitAll(&b.accepted, names)
@@ -264,4 +263,12 @@ func playOutage(t *testing.T, size int) {
 	if len(b.repeats) != 3 {
 		t.Error("each of the three webhooks must have repeated a request")
 	}
+}
+
+// leastOutage is how long the endpoint stays down at least.
+func leastOutage() time.Duration {
+	if tier.IsLong() {
+		return time.Minute
+	}
+	return 0
 }

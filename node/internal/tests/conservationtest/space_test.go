@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
 )
 
@@ -34,11 +35,9 @@ type logSpace struct {
 }
 
 func TestDeletingFreesTheQuota(t *testing.T) {
+	tier.Integration(t)
 	for _, size := range []int{1, 3} {
 		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
-			if size > 1 && testing.Short() {
-				t.Skip("takes long")
-			}
 			t.Parallel()
 			churnLogs(t, startDomain(t, size, fmt.Sprintf("limits: {memory: 16MiB, disk: %d}", spaceQuota)))
 		})
@@ -53,16 +52,16 @@ func deletingFreesTheDisk(t *testing.T, disk mount) {
 // churnLogs checks that the room of deleted logs comes back, although the owner is killed while it frees that, and that
 // the other logs stay whole.
 func churnLogs(t *testing.T, d domain) {
-	s := &logSpace{Rand: rand.New(rand.NewPCG(uint64(*firstSeed), 0)), domain: d, logs: map[string]string{}}
+	s := &logSpace{Rand: rand.New(rand.NewPCG(uint64(tier.FirstSeed()), 0)), domain: d, logs: map[string]string{}}
 	rounds := 1
-	if *seeds > 0 {
+	if tier.IsLong() {
 		rounds = 6
 	}
 	var whole run
 	whole.try(func() {
 		s.fill()
 		for round := range rounds {
-			if len(d) == 1 || *seeds > 0 { // a failover takes long
+			if len(d) == 1 || tier.IsLong() { // a failover takes long
 				s.killOwnerAt([]roomlog.Stage{roomlog.StagePacked, roomlog.StagePacking}[round%2])
 			}
 			s.deleteScattered()

@@ -12,6 +12,7 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/server"
 	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/runtime/frame"
@@ -38,9 +39,7 @@ func countEvents[E host.Event](t *testing.T, r *host.Runtime, count *atomic.Int6
 }
 
 func TestMoreSessionsAndPeersThanAClientHolds(t *testing.T) {
-	if testing.Short() {
-		t.Skip("thousands of logins take seconds")
-	}
+	tier.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		const clients, topics, rounds = frame.MaxHandle + 100, 4, 2
 		if n := engine.DefaultNumbers(); clients*(topics+1) <= max(n.Session.Sessions, n.Peerings, n.Lookups) {

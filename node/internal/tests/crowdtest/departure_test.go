@@ -16,6 +16,7 @@ import (
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/server"
 )
@@ -61,8 +62,9 @@ func TestAJobOfACrashedRunGoesToAnotherWorker(t *testing.T) {
 // The node forgets an absent client after a time, or for the sake of visitors. Whenever that client returns, its jobs
 // arrive once and in order, and its subscription works.
 func TestAForgottenClientReturns(t *testing.T) {
+	tier.Integration(t)
 	var forgotten atomic.Int64
-	for seed := range uint64(6) {
+	for seed := range tier.EachSeed(6) {
 		synctest.Test(t, func(t *testing.T) {
 			leaveAndReturn(t, startSmallNode(t), seed, &forgotten)
 		})

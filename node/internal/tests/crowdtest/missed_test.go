@@ -15,6 +15,7 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/server"
 )
 
@@ -32,10 +33,11 @@ type subscriber struct {
 // After each drawn fault, every subscriber has all messages or was told, and gets the next one. A fault that can lose
 // nothing causes no warning.
 func TestASubscriberMissesNothingOrIsTold(t *testing.T) {
+	tier.Integration(t)
 	config := server.Config{Listen: "127.0.0.1:8080", ConfigFile: filepath.Join(t.TempDir(), "node.yaml")}
 	yaml := fmt.Sprintf("addressSettings: [{match: news, maxMessages: %d}]", topicLimit)
 	testbed.Check(t, os.WriteFile(config.ConfigFile, []byte(yaml), 0o600))
-	for seed := range uint64(20) {
+	for seed := range tier.EachSeed(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { runFaults(t, config, rand.New(rand.NewPCG(seed, 0))) })
 		})

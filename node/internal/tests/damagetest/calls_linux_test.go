@@ -21,6 +21,7 @@ import (
 
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/process"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
@@ -48,18 +49,13 @@ const (
 )
 
 func TestSystemCallsOfASingleNode(t *testing.T) {
+	tier.Integration(t)
 	sweepCalls(t, 2, func(t *testing.T) []*node { return []*node{newNode(t)} })
 }
 
 func TestSystemCallsOfAMember(t *testing.T) {
-	skipUnlessSweepingCalls(t)
+	tier.Long(t)
 	sweepCalls(t, 0, newMembers)
-}
-
-func skipUnlessSweepingCalls(t *testing.T) {
-	if *seeds == 0 {
-		t.Skip("make syscalls runs this")
-	}
 }
 
 func sweepCalls(t *testing.T, short int, newNodes func(*testing.T) []*node) {

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // A disk is a file system in a loop image.
@@ -23,14 +24,14 @@ type disk struct {
 // newDisk mounts a new file system at dir. It skips the test if this machine cannot.
 func newDisk(t *testing.T, fileSystem, dir string) *disk {
 	if os.Geteuid() != 0 {
-		t.Skip("power cuts need root, to mount loop images")
+		tier.Unsupported(t, "power cuts need root, to mount loop images")
 	}
 	d := &disk{t: t, fileSystem: fileSystem, image: dir + ".img", dir: dir}
 	testbed.Check(t, os.WriteFile(d.image, nil, 0o600))
 	testbed.Check(t, os.Truncate(d.image, 3<<30))
 	for _, args := range [][]string{{"mkfs." + fileSystem, "-q", d.image}, {"mount", "-o", "loop", d.image, dir}} {
 		if output, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
-			t.Skipf("power cuts need loop devices and %s: %s: %v %s", fileSystem, args[0], err, output)
+			tier.Unsupported(t, "power cuts need loop devices and %s: %s: %v %s", fileSystem, args[0], err, output)
 		}
 	}
 	d.mounted = true

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // A systemCall is a kind of call that a node makes on its data folder.
@@ -155,7 +156,7 @@ func intercept(t *testing.T, n *node, names []string, decide decider) {
 	parent, err := filepath.EvalSymlinks(filepath.Dir(n.data))
 	testbed.Check(t, err)
 	if parent != filepath.Dir(n.data) {
-		t.Skip("the sweep of system calls needs a TMPDIR without symbolic links")
+		tier.Unsupported(t, "the sweep of system calls needs a TMPDIR without symbolic links")
 	}
 	var group sync.WaitGroup
 	group.Go(func() { interceptor{n.data, decide}.accept(conn, &group) })
@@ -169,7 +170,7 @@ func intercept(t *testing.T, n *node, names []string, decide decider) {
 	testbed.Check(t, err)
 	args := []string{self, interceptArgument, socket, strings.Join(names, ",")}
 	if output, err := exec.Command(self, args[1:]...).CombinedOutput(); err != nil {
-		t.Skipf("the sweep of system calls needs seccomp notifications, as in Linux 5.19: %v %s", err, output)
+		tier.Unsupported(t, "the sweep of system calls needs seccomp notifications, as in Linux 5.19: %v %s", err, output)
 	}
 	n.Args = append(args, n.Args...)
 }

@@ -11,12 +11,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 const journalDir = "jetstream/$G/streams/hyroute_localhost_journal/"
 
 // These faults have each made a node take a healthy file for damaged, or exit without the cause.
 func TestSystemCallsAtKnownPoints(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	s := newCallSite(t, []*node{newNode(t)}, []string{"open", "read", "stat"})
 	s.strikeAt(creating, callFault{"stat", unix.EIO, false}, journalDir+"meta.inf") // shows at the next start
@@ -28,7 +30,7 @@ func TestSystemCallsAtKnownPoints(t *testing.T) {
 }
 
 func TestSystemCallsWhileAMemberCreatesAReplica(t *testing.T) {
-	skipUnlessSweepingCalls(t)
+	tier.Long(t)
 	t.Parallel()
 	s := newCallSite(t, newMembers(t), []string{"getdents", "mkdir"})
 	s.strikeAt(creating, callFault{"getdents", unix.EIO, true}, "jetstream/$SYS/_js_/STREAM/msgs")
@@ -59,7 +61,7 @@ var knownFailures = []int{151, 152, 153, 154, 155, 156, 157, 158}
 func isBlock(path string) bool { return strings.HasSuffix(path, ".blk") }
 
 func TestSystemCallsThatFailInsideNATS(t *testing.T) {
-	skipUnlessSweepingCalls(t)
+	tier.Long(t)
 	t.Parallel()
 	for _, seed := range knownFailures {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

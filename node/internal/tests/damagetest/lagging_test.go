@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 const (
@@ -84,7 +85,7 @@ func removeFiles(t *testing.T, paths []string) {
 
 // With only the lagging member beside it, the damaged one has the longer Raft log, and would win every election.
 func TestALostFileDoesNotSpread(t *testing.T) {
-	skipUnlessSweeping(t)
+	tier.Long(t)
 	t.Parallel()
 	for _, stream := range []string{"journal", "logs"} {
 		t.Run(stream, func(t *testing.T) {
@@ -101,7 +102,7 @@ func TestALostFileDoesNotSpread(t *testing.T) {
 }
 
 func TestAFileLostUnderARunningMemberDoesNotSpread(t *testing.T) {
-	skipUnlessSweeping(t)
+	tier.Long(t)
 	t.Parallel()
 	members := newCluster(t)
 	victim, whole, lagging := members[damagedMember], members[wholeMember], members[laggingMember]
@@ -129,7 +130,7 @@ func TestAFileLostUnderARunningMemberDoesNotSpread(t *testing.T) {
 }
 
 func TestADamagedMemberGivesAWholeOneItsVote(t *testing.T) {
-	skipUnlessSweeping(t)
+	tier.Long(t)
 	t.Parallel()
 	members := newCluster(t)
 	victim, whole := members[damagedMember], members[wholeMember]

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
@@ -89,6 +90,7 @@ func closedLogs(members []*node, count int) (labels []string) {
 
 // A member syncs a stream only before a snapshot, so a power cut can tear a file that is not the stream's last.
 func TestTornFilesOnAllMembersAreNoDamage(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	members := newCluster(t)
 	w := &workload{logs: map[string][]string{}}
@@ -125,16 +127,9 @@ func TestTornFilesOnAllMembersAreNoDamage(t *testing.T) {
 	}
 }
 
-// skipUnlessSweeping leaves out a test that waits for several elections in a row.
-func skipUnlessSweeping(t *testing.T) {
-	if *seeds == 0 {
-		t.Skip("make damage runs this")
-	}
-}
-
 // The cluster has the settings of streams elsewhere too.
 func TestDamagedSettingsOnAllMembersCostNothing(t *testing.T) {
-	skipUnlessSweeping(t)
+	tier.Long(t)
 	t.Parallel()
 	members := newCluster(t)
 	w := fill(members...)
@@ -154,7 +149,7 @@ func TestDamagedSettingsOnAllMembersCostNothing(t *testing.T) {
 }
 
 func TestTwoDamagedMembersNeedNoOperator(t *testing.T) {
-	skipUnlessSweeping(t)
+	tier.Long(t)
 	t.Parallel()
 	members := newCluster(t)
 	w := fill(members...)
@@ -174,7 +169,7 @@ func TestTwoDamagedMembersNeedNoOperator(t *testing.T) {
 var wayOut = regexp.MustCompile(`all three copies are damaged.*create this file on one member.*file="?([^"\s]+)`)
 
 func TestThreeDamagedMembersNameAWayOut(t *testing.T) {
-	skipUnlessSweeping(t)
+	tier.Long(t)
 	t.Parallel()
 	members := newCluster(t)
 	w := fill(members...)

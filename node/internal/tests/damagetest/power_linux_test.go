@@ -1,7 +1,6 @@
 package damagetest
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,25 +8,28 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
-var cuts = flag.Int("cuts", 0, "how many power cuts a single node gets; a cluster gets half as many")
+// cuts is how many power cuts a single node gets. A cluster gets half as many.
+func cuts() int { return tier.Seeds(8) }
 
 func TestPowerCutsOfASingleNode(t *testing.T) {
-	sweepPower(t, *cuts, func(t *testing.T) []*node { return []*node{newNode(t)} })
+	tier.Integration(t)
+	sweepPower(t, cuts(), func(t *testing.T) []*node { return []*node{newNode(t)} })
 }
 
-func TestPowerCutsOfACluster(t *testing.T) { sweepPower(t, *cuts/2, newMembers) }
+func TestPowerCutsOfACluster(t *testing.T) {
+	tier.Integration(t)
+	sweepPower(t, (cuts()+1)/2, newMembers)
+}
 
 // sweepPower runs half of the seeds on each file system.
 func sweepPower(t *testing.T, count int, newNodes func(*testing.T) []*node) {
-	if count == 0 {
-		t.Skip("make power runs this")
-	}
 	t.Parallel()
 	for i, fileSystem := range []string{"ext4", "xfs"} {
-		end := *firstSeed + (i+1)*count/2
-		for first := *firstSeed + i*count/2; first < end; first += seriesLength {
+		end := tier.FirstSeed() + (i+1)*count/2
+		for first := tier.FirstSeed() + i*count/2; first < end; first += seriesLength {
 			t.Run(fmt.Sprint(fileSystem, " from ", first), func(t *testing.T) {
 				t.Parallel()
 				s := newPowerSite(t, fileSystem, newNodes(t))

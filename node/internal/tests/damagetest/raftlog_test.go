@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // earlyEntry is the label of an entry that others follow in the journal's Raft log.
@@ -75,7 +76,7 @@ func expectWholeCluster(members []*node, w *workload) {
 }
 
 func TestTwoDamagedRaftLogsNameAWayOut(t *testing.T) {
-	skipUnlessSweeping(t)
+	tier.Long(t)
 	t.Parallel()
 	members := newCluster(t)
 	w := &workload{logs: map[string][]string{}}
@@ -90,7 +91,7 @@ func TestTwoDamagedRaftLogsNameAWayOut(t *testing.T) {
 }
 
 func TestTheCopyWithAWholeRaftLogCanBeKept(t *testing.T) {
-	skipUnlessSweeping(t)
+	tier.Long(t)
 	t.Parallel()
 	members := newCluster(t)
 	w := fill(members...)
@@ -118,7 +119,7 @@ func TestTheCopyWithAWholeRaftLogCanBeKept(t *testing.T) {
 }
 
 func TestThreeDamagedRaftLogsNameAWayOut(t *testing.T) {
-	skipUnlessSweeping(t)
+	tier.Long(t)
 	t.Parallel()
 	members := newCluster(t)
 	w := &workload{logs: map[string][]string{}}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // zeroFirstPage damages the oldest closed logs of a running node. NATS would cut off the whole file for that.
@@ -18,6 +19,7 @@ func zeroFirstPage(n *node) {
 }
 
 func TestDamageUnderARunningNode(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	for name, readAtOnce := range map[string]bool{"met by a read": true, "found by the check": false} {
 		t.Run(name, func(t *testing.T) {
@@ -48,6 +50,7 @@ func TestDamageUnderARunningNode(t *testing.T) {
 }
 
 func TestDamageUnderARunningMember(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	members := newCluster(t)
 	w := fill(members...)

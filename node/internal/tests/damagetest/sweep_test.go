@@ -14,29 +14,23 @@ import (
 
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/process"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
-var (
-	seeds     = flag.Int("seeds", 0, "how many faults each sweep tries; by default a few")
-	firstSeed = flag.Int("first", 1, "the first seed")
-	binary    = flag.String("hyroute", "", "the absolute path of a hyroute command to test in place of this build")
-)
+var binary = flag.String("hyroute", "", "the absolute path of a hyroute command to test in place of this build")
 
 // seriesLength is how many seeds in a row use one cluster. A failure ends the series.
 const seriesLength = 10
 
 // eachSeries runs the seeds in parallel series.
-func eachSeries(t *testing.T, short int, run func(t *testing.T, first, end int, outcomes *tally)) {
-	count := *seeds
-	if count == 0 {
-		count = short
-	}
+func eachSeries(t *testing.T, usual int, run func(t *testing.T, first, end int, outcomes *tally)) {
+	count := tier.Seeds(usual)
 	outcomes := &tally{}
 	t.Cleanup(func() { t.Log(outcomes) })
-	for first := *firstSeed; first < *firstSeed+count; first += seriesLength {
+	for first := tier.FirstSeed(); first < tier.FirstSeed()+count; first += seriesLength {
 		t.Run(fmt.Sprint("from ", first), func(t *testing.T) {
 			t.Parallel()
-			run(t, first, min(first+seriesLength, *firstSeed+count), outcomes)
+			run(t, first, min(first+seriesLength, tier.FirstSeed()+count), outcomes)
 		})
 	}
 }
@@ -59,6 +53,7 @@ func expectAdvice(n *node, err error, d damage, advice string) {
 // With one member of three damaged, nothing confirmed is lost, and the cluster serves through a rolling restart. That
 // also holds if another member is behind, in whatever order they start.
 func TestSweepOfAMember(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	eachSeries(t, 3, func(t *testing.T, first, end int, outcomes *tally) {
 		members := newCluster(t)
@@ -148,6 +143,7 @@ func expectWholeCopy(n *node, w *workload) {
 
 // A single node never gives wrong data or hides a loss, and loses no log that the damage has not hit.
 func TestSweepOfASingleNode(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	eachSeries(t, 10, func(t *testing.T, first, end int, outcomes *tally) {
 		n := newNode(t)
@@ -231,6 +227,7 @@ func followAdvice(n *node, w *workload, lost []string) {
 // NATS notes deletions in its newest file. Without that file the deleted messages return, and their number can make up
 // for that of the lost ones.
 func TestLostLogsAreReportedAlthoughDeletedOnesReturn(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	n := newNode(t)
 	startAll(n)

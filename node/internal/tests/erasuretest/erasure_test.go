@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"flag"
 	"fmt"
 	"io/fs"
 	"log/slog"
@@ -21,6 +20,7 @@ import (
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/logclient"
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
 	"github.com/hyroute/hyroute/node/server"
@@ -33,16 +33,13 @@ const (
 	scrubbed   = "erased log entries are removed"
 )
 
-var long = flag.Bool("long", false, "use the product's delays, and search the folders of running nodes under load")
-
 var check = testbed.Check
 
 func TestMain(m *testing.M) {
-	flag.Parse()
 	roomlog.DefaultPolicy.Idle = 200 * time.Millisecond
 	roomlog.DefaultPolicy.Threshold = 0
 	roomlog.DefaultPolicy.DeferredScrubDelay = 5 * time.Second
-	if !*long {
+	if !tier.IsLong() {
 		roomlog.DefaultPolicy.ScrubDelay = time.Second
 	}
 	os.Exit(m.Run())
@@ -185,7 +182,7 @@ func (s *site) erase(c logclient.Client) {
 
 // awaitRemoval returns when the bytes must be gone.
 func (s *site) awaitRemoval(text string) {
-	if *long {
+	if tier.IsLong() {
 		s.watch(text)
 		return
 	}
@@ -226,6 +223,7 @@ func (s *site) checkChat(c logclient.Client) {
 }
 
 func TestErasedBytesLeaveTheFolders(t *testing.T) {
+	tier.Integration(t)
 	for name, c := range map[string]struct {
 		size int
 		// erase returns with all nodes running.
@@ -239,8 +237,8 @@ func TestErasedBytesLeaveTheFolders(t *testing.T) {
 		"cluster with a new owner": {3, eraseAndStopOwner},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if c.size > 1 && !*long {
-				t.Skip("waits minutes for the members' Raft snapshots; run make erasure")
+			if c.size > 1 {
+				tier.Long(t) // waits minutes for the members' Raft snapshots
 			}
 			t.Parallel()
 			s := newSite(t, c.size)

@@ -12,6 +12,7 @@ import (
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/logclient"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/server"
 )
 
@@ -49,15 +50,16 @@ var removals = map[string]func(*site, logclient.Client){
 }
 
 func TestEachRemovalLeavesExportsAndFolders(t *testing.T) {
+	tier.Integration(t)
 	sizes := []int{1}
-	if *long {
+	if tier.IsLong() {
 		sizes = append(sizes, 3)
 	}
 	for _, size := range sizes {
 		for name, remove := range removals {
 			t.Run(fmt.Sprint(name, " on ", size), func(t *testing.T) {
-				if !*long && name != "deletion" && name != "trimming" {
-					t.Skip("shares its scrub with another kind; run make erasure")
+				if name != "deletion" && name != "trimming" {
+					tier.Long(t) // shares its scrub with another kind
 				}
 				t.Parallel()
 				s := newSite(t, size)
@@ -93,6 +95,7 @@ func (s *site) checkExportLacks(text string) {
 }
 
 func TestErasingAUserWithoutEntriesStartsAScrub(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	s := newSite(t, 1)
 	s.startAll()

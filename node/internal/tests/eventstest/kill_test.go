@@ -4,7 +4,6 @@ package eventstest
 import (
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -19,11 +18,10 @@ import (
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/ports"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/destinations"
 )
-
-var long = flag.Bool("long", false, "also run the tests that wait for the default grace periods")
 
 const secret = "a-secret-that-only-these-tests-use"
 
@@ -167,9 +165,7 @@ func (s *site) disrupt() (staying, lost []visitor) {
 
 // No grace period ends before the last restart, so the machine's speed does not matter.
 func TestRestartsKeepWhatWasAnnounced(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for clients to reconnect")
-	}
+	tier.Integration(t)
 	s := newSite(t, 1, "grace: 1ms, recoveryGrace: 1h")
 	staying, lost := s.disrupt()
 	all := slices.Concat(staying, lost, []visitor{s.arrive("last", s.urls)})
@@ -184,9 +180,7 @@ func TestRestartsKeepWhatWasAnnounced(t *testing.T) {
 }
 
 func TestOnlyThoseWhoDoNotReturnAreAnnouncedAsGone(t *testing.T) {
-	if !*long {
-		t.Skip("takes two minutes; see make events")
-	}
+	tier.Long(t)
 	for _, count := range []int{1, 3} {
 		t.Run(fmt.Sprint(count, " nodes"), func(t *testing.T) {
 			t.Parallel()

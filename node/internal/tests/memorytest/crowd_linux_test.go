@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"flag"
 	"fmt"
 	"net"
 	"os"
@@ -20,11 +19,10 @@ import (
 	"github.com/hyroute/hyroute/internal/testbed/ports"
 	"github.com/hyroute/hyroute/internal/testbed/process"
 	"github.com/hyroute/hyroute/internal/testbed/testcerts"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp/codec"
 )
-
-var long = flag.Bool("long", false, "offer 20,000 clients to 256 MiB, and check the node's peak")
 
 type protocol struct {
 	name, flag string
@@ -49,7 +47,7 @@ func newSite(t *testing.T, mebibytes int, secure bool, config string) *site {
 		mebibytes<<20)
 	container := []string{"unshare", "--map-root-user", "--mount", "sh", "-c", script, "sh"}
 	if output, err := exec.Command(container[0], container[1:]...).CombinedOutput(); err != nil {
-		t.Skipf("this needs unshare and user namespaces: %v %s", err, output)
+		tier.Unsupported(t, "this needs unshare and user namespaces: %v %s", err, output)
 	}
 	s := &site{t: t}
 	s.Ports = ports.Reserve(t, len(protocols)+1)
@@ -152,8 +150,9 @@ func (s *site) awaitEmpty() {
 }
 
 func TestAFullNodeRefusesNewClientsAndServesTheOthers(t *testing.T) {
+	tier.Integration(t)
 	mebibytes, clients := 48, 500
-	if *long {
+	if tier.IsLong() {
 		mebibytes, clients = 256, 20_000
 	}
 	for name, secure := range map[string]bool{"plain": false, "TLS": true} {
@@ -175,7 +174,7 @@ func (s *site) checkPeak(mebibytes int) {
 	peak, err := s.PeakRSS()
 	testbed.Check(s.t, err)
 	s.t.Logf("the peak was %d MiB, with the program's code", peak>>20)
-	if *long && peak>>20 > int64(mebibytes) {
+	if tier.IsLong() && peak>>20 > int64(mebibytes) {
 		s.t.Error("the node would have been killed")
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/sleep"
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
@@ -213,9 +214,10 @@ func (s *site) useQueue(worker *host.Runtime, name string) {
 func (c *idleCrowd) leave() { inParallel(len(c.runtimes), func(i int) { c.runtimes[i].Close() }) }
 
 func TestAFullNodeServesIdleClientsAndRecovers(t *testing.T) {
+	tier.Integration(t)
 	config := "{api: true, limits: {memory: 4MiB}}"
 	receivers := []int{8}
-	if *long {
+	if tier.IsLong() {
 		config = "{api: true}"
 		receivers = []int{8, 1} // the budget refuses the first kind, and the memory for connections the second
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/server"
@@ -45,9 +46,7 @@ func startCluster(t *testing.T) []*server.Server {
 // A cluster needs real time. A busy machine can only raise a count, so a use that takes too long is tried again on a
 // longer link. One that needs a further round trip fails on all of them.
 func TestRoundTripsInACluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for elections")
-	}
+	tier.Integration(t)
 	nodes := startCluster(t)
 	near, err := host.Connect(t.Context(), nodes[0].URL(), host.Options{Token: tokenOf(t, "near"), NoDirect: true})
 	testbed.Check(t, err)

@@ -14,27 +14,23 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
-var (
-	failovers = flag.Int("failovers", 0, "how often to kill the queue owner of a real cluster; needs bin/hyroute")
-	clients   = flag.Int("clients", 1200, "the clients of that cluster, rounded down to whole rooms")
-)
+var clients = flag.Int("clients", 1200, "the clients of that cluster, rounded down to whole rooms")
 
 const clusterSize = 3
 
 func TestFailovers(t *testing.T) {
-	if *failovers == 0 {
-		t.Skip("takes minutes; run make failovers")
-	}
+	tier.Long(t)
 	nodes := startCluster(t)
 	backend, err := nodes.connect(0)
 	testbed.Check(t, err)
 	t.Cleanup(func() { backend.Close() })
 	c := gather(t, backend, *clients/roomSize*roomSize, nodes.connect)
 	require(t, "every client hears", c.checkHearing(t.Context(), timeouts.Long))
-	for n := 1; n <= *failovers; n++ {
+	for n := 1; n <= tier.Seeds(10); n++ {
 		owner := nodes.owner()
 		killed := time.Now()
 		owner.Kill()

@@ -7,7 +7,6 @@ package overloadtest
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"sync"
 	"testing"
@@ -15,11 +14,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed"
-)
-
-var (
-	first = flag.Uint64("first", 1, "the first seed")
-	seeds = flag.Uint64("seeds", 4, "how many seeds to run")
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 const (
@@ -29,11 +24,10 @@ const (
 )
 
 func TestSeeds(t *testing.T) {
-	count := *seeds
-	if testing.Short() {
-		count = min(count, 2)
-	}
-	for seed := *first; seed < *first+count; seed++ {
+	tier.Integration(t)
+	count := uint64(tier.Seeds(4))
+	first := uint64(tier.FirstSeed())
+	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) { play(t, drawStory(seed)) })

@@ -13,6 +13,7 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/server"
 )
 
@@ -161,6 +162,7 @@ func TestFailureOnAFastLinkIsNoticedQuickly(t *testing.T) {
 }
 
 func TestTricklingMemberIsRemoved(t *testing.T) {
+	tier.Integration(t)
 	const (
 		documentedBacklog = 32 << 20
 		messageSize       = 500_000

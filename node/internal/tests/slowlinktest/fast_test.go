@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // drawFastStory draws ordinary traffic on a good link: equal messages with pauses. The client's process stalls while
@@ -49,7 +50,9 @@ func (r *run) checkSpeed(message []byte) {
 }
 
 func TestFastSeeds(t *testing.T) {
-	for seed := *first; seed < *first+seedCount(); seed++ {
+	tier.Integration(t)
+	first := uint64(tier.FirstSeed())
+	for seed := first; seed < first+seedCount(); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			s := drawFastStory(seed)

@@ -12,6 +12,7 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/server"
 )
@@ -40,6 +41,7 @@ type keyStory struct {
 }
 
 func TestEachKeyGetsItsShare(t *testing.T) {
+	tier.Integration(t)
 	forSteadySeeds(t, func(t *testing.T, g *generator) {
 		s := keyStory{link: g.steadyLink(), keys: g.spread(20, 80), size: g.spread(200, 8000), overload: g.spread(2, 12)}
 		s.bottleneck = []bottleneck{atRateLimit, atUplink, atDownlink, atReader}[g.IntN(4)]

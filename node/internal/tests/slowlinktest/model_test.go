@@ -15,14 +15,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
-var (
-	first    = flag.Uint64("first", 1, "the first seed")
-	seeds    = flag.Uint64("seeds", 40, "how many seeds to run")
-	timeline = flag.Duration("timeline", 0, "with -v, print at this interval what each link has carried")
-)
+var timeline = flag.Duration("timeline", 0, "with -v, print at this interval what each link has carried")
 
 const (
 	maxByteRatio = 1.2
@@ -33,13 +30,11 @@ const (
 )
 
 func seedCount() uint64 {
-	if testing.Short() {
-		return min(*seeds, 4)
-	}
-	return *seeds
+	return uint64(tier.Seeds(40))
 }
 
 func TestSeeds(t *testing.T) {
+	tier.Integration(t)
 	count := seedCount()
 	var mu sync.Mutex
 	failed := map[rule][]uint64{}
@@ -61,7 +56,8 @@ func TestSeeds(t *testing.T) {
 			t.Logf("%s broke in %d of %d seeds, first in %v", r, len(list), count, list[:min(len(list), 12)])
 		}
 	})
-	for seed := *first; seed < *first+count; seed++ {
+	first := uint64(tier.FirstSeed())
+	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			o := testSeed(t, seed)
@@ -86,8 +82,8 @@ func TestSeeds(t *testing.T) {
 func testSeed(t *testing.T, seed uint64) outcome {
 	s := drawStory(seed)
 	defer func() {
-		if t.Failed() || *seeds == 1 {
-			t.Logf("run again with -first %d -seeds 1\n%v", seed, s)
+		if t.Failed() || seedCount() == 1 {
+			t.Logf("run again with FIRST_SEED=%d SEEDS=1\n%v", seed, s)
 		}
 	}()
 	// Virtual time stands still while a goroutine waits for a mutex, so one that is held across a blocked write hangs.

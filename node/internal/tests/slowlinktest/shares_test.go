@@ -14,13 +14,15 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/server"
 )
 
 // forSteadySeeds runs a model whose senders never stop. Such a run costs more than a story, so it gets fewer seeds.
 func forSteadySeeds(t *testing.T, play func(*testing.T, *generator)) {
 	count := max(seedCount()/10, min(seedCount(), 12))
-	for seed := *first; seed < *first+count; seed++ {
+	first := uint64(tier.FirstSeed())
+	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) { play(t, &generator{Rand: rand.New(rand.NewPCG(seed, 1))}) })
@@ -82,6 +84,7 @@ const (
 )
 
 func TestEachBacklogGetsItsShare(t *testing.T) {
+	tier.Integration(t)
 	forSteadySeeds(t, func(t *testing.T, g *generator) {
 		c := contest{link: g.steadyLink(), download: g.oneIn(3), peers: g.oneIn(2), steady: g.spread(6, 30)}
 		c.size = g.spread(500, 12_000)
@@ -94,6 +97,7 @@ func TestEachBacklogGetsItsShare(t *testing.T) {
 
 // The node hurries the senders of small frames.
 func TestSmallSendersLeaveABacklogItsShareOfADownlink(t *testing.T) {
+	tier.Integration(t)
 	link := testbed.Shape{Rate: 32_000, Delay: 10 * time.Millisecond, Buffer: 1_000_000}
 	c := contest{link: link, download: true, peers: true, steady: 30, size: 900, backlogs: [2]int{20_000, 5000}}
 	synctest.Test(t, c.play)
