@@ -1,0 +1,108 @@
+// Command gotest runs `go test` with its arguments, logs the events, and lists the slowest tests. It fails if no test
+// ran. With -skipped-in it runs just the integration tests that the log of a unit run shows as skipped, so that the two
+// runs together play each test once.
+//
+//	gotest -log FILE [-skipped-in FILE] -- [arguments of go test]
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// packagesAtOnce suits two cores, because integration tests wait much.
+const packagesAtOnce = 3
+
+func main() {
+	logFile := flag.String("log", "bin/logs/go.json", "where to write the events")
+	unitLog := flag.String("skipped-in", "", "the log of a unit run")
+	flag.Parse()
+	if err := run(*logFile, *unitLog, flag.Args()); err != nil {
+		fmt.Fprintln(os.Stderr, "FAILED:", err)
+		os.Exit(1)
+	}
+}
+
+func run(logFile, unitLog string, args []string) error {
+	if err := os.MkdirAll(filepath.Dir(logFile), 0o777); err != nil {
+		return err
+	}
+	log, err := os.Create(logFile)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	r := newReport(os.Stdout, log)
+	r.verbose = slices.Contains(args, "-v")
+	if unitLog == "" {
+		err = goTest(r, args)
+	} else {
+		err = runSkipped(r, unitLog, args)
+	}
+	return errors.Join(r.conclude(), err)
+}
+
+func goTest(r *report, args []string, env ...string) error {
+	command := exec.Command("go", append([]string{"test", "-json", "-vet=off", "-count=1"}, args...)...)
+	command.Env = append(os.Environ(), env...)
+	command.Stderr = os.Stderr
+	events, err := command.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := command.Start(); err != nil {
+		return err
+	}
+	err = r.read(events)
+	events.Close()
+	return errors.Join(err, command.Wait())
+}
+
+func runSkipped(r *report, unitLog string, args []string) error {
+	file, err := os.Open(unitLog)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	unit := newReport(io.Discard, io.Discard)
+	if err := unit.read(file); err != nil {
+		return err
+	}
+	skipped := unit.integration
+	mostTestsFirst := func(a, b string) int { return len(skipped[b]) - len(skipped[a]) }
+	packages := slices.SortedFunc(maps.Keys(skipped), mostTestsFirst)
+	errs := make([]error, len(packages))
+	slots := make(chan struct{}, packagesAtOnce)
+	var running sync.WaitGroup
+	for i, name := range packages {
+		slots <- struct{}{}
+		running.Go(func() {
+			errs[i] = goTest(r, append([]string{name, "-run", pattern(skipped[name])}, args...), "TIER=integration")
+			<-slots
+		})
+	}
+	running.Wait()
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	return r.expect(skipped)
+}
+
+// pattern matches exactly these tests and subtests.
+func pattern(tests []string) string {
+	var choices []string
+	for _, name := range tests {
+		choices = append(choices, "^"+strings.ReplaceAll(regexp.QuoteMeta(name), "/", "$/^")+"$")
+	}
+	return strings.Join(choices, "|")
+}
