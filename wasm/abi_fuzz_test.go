@@ -14,6 +14,7 @@ import (
 	"github.com/tetratelabs/wazero/api"
 	"github.com/tetratelabs/wazero/imports/wasi_snapshot_preview1"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/wire"
 	"github.com/hyroute/hyroute/wasm/door"
 	"github.com/hyroute/hyroute/wasm/wasmtest"
@@ -153,6 +154,7 @@ func playRecords(t *testing.T, l *loaded, in []byte) {
 
 // FuzzABI gives any bytes to module and native door: equal answers, and never a trap.
 func FuzzABI(f *testing.F) {
+	tier.Integration(f)
 	l := load(f)
 	for _, seed := range seeds(f) {
 		f.Add(seed)
@@ -252,6 +254,7 @@ func packedScenario(t testing.TB, text string) []byte {
 }
 
 func TestLengthsAtTheBorder(t *testing.T) {
+	tier.Integration(t)
 	l := load(t)
 	running := l.start(t)
 	for _, size := range []int32{-1, -1 << 31, door.MaxInput + 1, 1<<31 - 1} {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tetratelabs/wazero"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/wasm/door"
 	"github.com/hyroute/hyroute/wasm/wasmtest"
 )
@@ -36,6 +37,7 @@ var exports = map[string][2]int{
 }
 
 func TestImportsAndExportsAreExactlyTheContract(t *testing.T) {
+	tier.Integration(t)
 	ctx := context.Background()
 	runtime := wazero.NewRuntimeWithConfig(ctx, wazero.NewRuntimeConfigInterpreter())
 	defer runtime.Close(ctx)

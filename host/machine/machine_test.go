@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/runtime/wire"
@@ -111,6 +112,7 @@ func moduleMachine(t testing.TB, o Options, tags ...string) Machine {
 }
 
 func TestBothFormsAnswerAlike(t *testing.T) {
+	tier.Integration(t)
 	linked, first, err := Linked(config())
 	if err != nil {
 		t.Fatal(err)
@@ -151,6 +153,7 @@ func same(t testing.TB, who, got, want string) {
 // TestNothingIsLostInATrap provokes a trap at every place of the script in turn. The machine must go on as one that was
 // never asked to take the poison.
 func TestNothingIsLostInATrap(t *testing.T) {
+	tier.Integration(t)
 	steps := script(t)
 	want := play(t, linkedMachine(t), steps)
 	deadly := &engine.MessagePosted{Msg: 1000, From: address.MustParse("hyperty://a.example/alice"), To: poison, Size: 1}
@@ -183,6 +186,7 @@ func TestNothingIsLostInATrap(t *testing.T) {
 
 // TestPoisonTakesItsWholeFrame: events in the same Step as the poison are left out with it, and others are not.
 func TestPoisonTakesItsWholeFrame(t *testing.T) {
+	tier.Integration(t)
 	m := moduleMachine(t, Options{}, "trap")
 	carol := address.MustParse("hyperty://a.example/carol")
 	message := &engine.MessagePosted{Msg: 1, From: carol, To: carol}
@@ -199,6 +203,7 @@ func TestPoisonTakesItsWholeFrame(t *testing.T) {
 }
 
 func TestSnapshotsGoFromOneFormToTheOther(t *testing.T) {
+	tier.Integration(t)
 	wasm := wasmtest.Module(t)
 	steps := script(t)
 	half := len(steps) / 2
@@ -233,6 +238,7 @@ func TestSnapshotsGoFromOneFormToTheOther(t *testing.T) {
 }
 
 func TestBadSnapshotIsRefused(t *testing.T) {
+	tier.Integration(t)
 	for _, snapshot := range [][]byte{nil, []byte("x"), make([]byte, 1000)} {
 		if m, err := RestoreLinked(snapshot); err == nil || m != nil {
 			t.Errorf("the engine took a snapshot of %d bytes", len(snapshot))
@@ -244,6 +250,7 @@ func TestBadSnapshotIsRefused(t *testing.T) {
 }
 
 func TestClosedMachinesSaySo(t *testing.T) {
+	tier.Integration(t)
 	for name, m := range map[string]Machine{"linked": linkedMachine(t), "module": moduleMachine(t, Options{})} {
 		for range 2 {
 			if err := m.Close(); err != nil {
@@ -260,6 +267,7 @@ func TestClosedMachinesSaySo(t *testing.T) {
 }
 
 func TestWrongModulesAreRefused(t *testing.T) {
+	tier.Integration(t)
 	empty := []byte{0, 'a', 's', 'm', 1, 0, 0, 0}
 	tests := []struct {
 		name, want string
@@ -288,6 +296,7 @@ func TestWrongModulesAreRefused(t *testing.T) {
 
 // TestCoresOfOneModuleRunConcurrently: one goroutine each, all of one compiled module, which is compiled once (wazero#2182).
 func TestCoresOfOneModuleRunConcurrently(t *testing.T) {
+	tier.Integration(t)
 	wasm := wasmtest.Module(t)
 	want := play(t, linkedMachine(t), script(t))
 	dir := t.TempDir() // compiled once more, and kept there

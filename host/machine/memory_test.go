@@ -5,6 +5,8 @@ package machine
 import (
 	"runtime"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 func TestMemoryGrowsInPlaceAndGoes(t *testing.T) {
@@ -29,6 +31,7 @@ func TestMemoryGrowsInPlaceAndGoes(t *testing.T) {
 // TestInstancesWeighNothingOnTheHeap: what is reserved for a module must not keep the collector of this program from
 // its work.
 func TestInstancesWeighNothingOnTheHeap(t *testing.T) {
+	tier.Integration(t)
 	var before, after runtime.MemStats
 	moduleMachine(t, Options{}) // compiled code and the like
 	runtime.GC()
