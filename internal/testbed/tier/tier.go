@@ -25,7 +25,7 @@ var levels = map[string]level{"": unit, "unit": unit, "integration": integration
 // NeedsIntegration is the reason that Integration gives for a skip. The command gotest finds those tests by it.
 const NeedsIntegration = "needs TIER=integration"
 
-// Integration declares a test that starts a cluster or another program, waits in real time, or computes for seconds.
+// Integration declares a test that needs other programs or a cluster's elections, or takes many seconds.
 func Integration(t testing.TB) {
 	t.Helper()
 	if chosen() < integration {
