@@ -9,59 +9,41 @@ permissions:
   contents: read
 
 jobs:
+  table:
+    runs-on: ubuntu-latest
+    outputs:
+      names: ${{ steps.read.outputs.names }}
+    steps:
+      - &checkout
+        uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - id: read
+        run: echo "names=$(.ci/long --names | jq -cnR '[inputs]')" >>"$GITHUB_OUTPUT"
+
   long:
-    name: make ${{ matrix.target }}
+    needs: table
     strategy:
       fail-fast: false
       matrix:
-        target:
-          - fuzz FUZZTIME=2m
-          - sim api access
-          - build test-simulations
-          - compat
-          - conservation secrets
-          - documents
-          - events slow-links
-          - overload failovers
-          - pages soak
-          - openapi package race release
-          - interop MODE=memory
-          - interop MODE=durable
-          - interop MODE=clustered
-          - e2e
-          - erasure
-          - links
-          - damage
-          - capacity test-32bit
-          - audit
+        name: ${{ fromJSON(needs.table.outputs.names) }}
     uses: ./.github/workflows/run.yml
     with:
-      command: make ${{ matrix.target }}
+      command: make ${{ matrix.name }} FUZZTIME=2m
       minutes: 350
 
-  # Without the tools that make file systems, the power cuts would skip themselves.
-  storage:
-    name: make ${{ matrix.target }}
-    strategy:
-      fail-fast: false
-      matrix:
-        target:
-          - power
-          - syscalls
-          - newest
+  release:
     uses: ./.github/workflows/run.yml
     with:
-      command: .ci/needs filesystems && make ${{ matrix.target }}
-      minutes: 350
+      command: make release
+      minutes: 60
 
   kubernetes:
     runs-on: ubuntu-latest
     timeout-minutes: 15
     steps:
-      - uses: actions/checkout@v4
-        with:
-          persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - *checkout
+      - uses: mamba-org/setup-micromamba@v3
         with:
           environment-name: kubernetes
           create-args: -c conda-forge etcd kubernetes-server kubernetes-client

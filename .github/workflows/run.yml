@@ -6,6 +6,7 @@ on:
     inputs:
       command: {type: string, required: true}
       minutes: {type: number, required: true}
+      node: {type: string, default: "20"}
 
 permissions:
   contents: read
@@ -21,37 +22,41 @@ jobs:
       # The end-to-end tests make network namespaces and mount file systems.
       options: --privileged --init --shm-size 2g
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # `make compat` builds the releases from history
           persist-credentials: false
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with:
-          node-version: 20
+          node-version: ${{ inputs.node }}
       - id: go
         run: echo "version=$(go env GOVERSION)" >>"$GITHUB_OUTPUT"
       # Each command has its own caches, because commands compile different packages with different flags.
       - name: Cache compiled code and downloads
-        uses: actions/cache@v4
+        uses: actions/cache@v6
         with:
           path: |
             /go/pkg/mod
             ~/.cache/go-build
             ~/.cache/staticcheck
+            ~/.cache/hyroute
             ~/.npm
             ~/.m2/repository
           key: >-
             build|${{ steps.go.outputs.version }}|${{ inputs.command }}|${{
-            hashFiles('**/go.sum', '**/package-lock.json', '**/pom.xml', 'Makefile') }}
+            hashFiles('**/go.sum', '**/package-lock.json', '**/pom.xml', 'Makefile', 'compat/releases') }}
           restore-keys: build|${{ steps.go.outputs.version }}|${{ inputs.command }}|
-      - name: Cache the built releases
-        uses: actions/cache@v4
-        with:
-          path: bin/release
-          key: releases|${{ steps.go.outputs.version }}|${{ inputs.command }}|${{ hashFiles('compat/release*') }}
-      - run: go clean -testcache # a cached result would not see a change of a browser or another program
       - run: git config --global --add safe.directory '*'
-      - run: apt-get update -qq && apt-get install -y -qq python3-venv
-      - run: bash -ec "$COMMAND"
+      - run: mkdir -p bin/logs && bash -ec "$COMMAND" 2>&1 | tee bin/logs/output
+        shell: bash
         env:
           COMMAND: ${{ inputs.command }}
+          LOGS: bin/logs/e2e
+      - if: failure() || cancelled()
+        uses: actions/upload-artifact@v7
+        with:
+          name: logs-${{ job.check_run_id }}
+          path: |
+            bin/logs
+            scenarios/regress
+            **/testdata/fuzz
