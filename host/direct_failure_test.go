@@ -50,6 +50,7 @@ func TestAFailedDirectConnectionIsExplained(t *testing.T) {
 }
 
 func TestAPathThroughTURNIsToldApart(t *testing.T) {
+	t.Parallel()
 	server, err := turn.Start(turn.Config{
 		Realm: testDomain, Listen: "127.0.0.1:0", IP: netip.MustParseAddr("127.0.0.1"), Private: true,
 	})

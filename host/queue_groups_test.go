@@ -12,6 +12,7 @@ import (
 )
 
 func TestSlowGroupHoldsUpNoOther(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		host.ConsumeOptions
 		groups, count, size int

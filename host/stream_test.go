@@ -164,6 +164,7 @@ func TestStreamStopsAtTheCreditAndHoldsUpNoOther(t *testing.T) {
 
 // The sender can count its streams only per address, so with several addresses the receiver must turn some away.
 func TestStreamsWaitForTheirTurn(t *testing.T) {
+	t.Parallel()
 	const count = streams.MaxPerSender + 150
 	for _, addresses := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {

@@ -98,6 +98,7 @@ const account = "jetstream { store_dir: DIR }\nno_auth_user: u\naccounts { A { u
 
 func TestFullNATSStillDrainsAndRegisters(t *testing.T) {
 	tier.Integration(t)
+	t.Parallel()
 	for name, config := range map[string]string{
 		"server smaller than the ballast": "jetstream { store_dir: DIR, max_file_store: 12MB }",
 		"server":                          "jetstream { store_dir: DIR, max_file_store: 40MB }",
@@ -141,6 +142,7 @@ func TestNATSFilledByAnotherProgram(t *testing.T) {
 
 func TestFullAccountOnANATSCluster(t *testing.T) {
 	tier.Integration(t)
+	t.Parallel()
 	routes := ports.Reserve(t, 3)
 	var urls []string
 	for i, route := range routes {
@@ -159,6 +161,7 @@ func TestFullAccountOnANATSCluster(t *testing.T) {
 
 func TestAnAccountThatRequiresMaxBytes(t *testing.T) {
 	tier.Integration(t)
+	t.Parallel()
 	const required = "max_bytes_required: true, "
 	for name, config := range map[string]string{
 		"account limit": fmt.Sprintf(account, required+"max_file: 20MB"),

@@ -144,6 +144,7 @@ func TestPeerQueueOutcomes(t *testing.T) {
 }
 
 func TestPeerRestart(t *testing.T) {
+	t.Parallel()
 	p := startPair(t, "")
 	_, got := p.consume(broker.ConsumerOptions{}, 2001)
 	p.forward(1, 0)()

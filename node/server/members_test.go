@@ -30,6 +30,7 @@ func streamBytes(dir string) (size int) {
 
 func TestMemberIsReplacedOnlyUnderItsName(t *testing.T) {
 	tier.Integration(t)
+	t.Parallel()
 	addresses, names := ports.Reserve(t, 4), []string{"a", "b", "c"}
 	member := func(name string, at int, dir string) func(*Config) {
 		return func(c *Config) {

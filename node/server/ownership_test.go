@@ -75,6 +75,7 @@ func TestClientsOfAnotherNodeReachTheOwner(t *testing.T) {
 }
 
 func TestFencedOwnerConfirmsNothingAndComesBack(t *testing.T) {
+	t.Parallel()
 	for name, storage := range map[string]func(*Config){"cluster": externalNATS(t), "single": withData(t.TempDir())} {
 		n := start(t, "", storage)
 		n.enqueue("a")
@@ -124,6 +125,7 @@ func TestMemberThatCannotStartReleasesItsFolder(t *testing.T) {
 
 func TestClusterIsRestoredFromItsFolders(t *testing.T) {
 	tier.Integration(t)
+	t.Parallel()
 	members, nodes := ports.Reserve(t, 3), make([]*testNode, 3)
 	onAll := func(do func(int)) {
 		var group sync.WaitGroup

@@ -65,6 +65,7 @@ func TestShortJournalNeverStartsInSilence(t *testing.T) {
 }
 
 func TestMissingPositionBucketIsReported(t *testing.T) {
+	t.Parallel()
 	servers := externalNATS(t)
 	for _, missing := range []bool{false, false, true, false} {
 		n := start(t, "", servers)

@@ -48,6 +48,7 @@ func TestNoNodeIsReadyBesideAnOwnerWithANewerFormat(t *testing.T) {
 }
 
 func TestEventsWaitForANodeThatCannotReadThem(t *testing.T) {
+	t.Parallel()
 	url := runNATS(t, "jetstream { store_dir: DIR }")
 	conn := must(natsconn.External{URLs: []string{url}}.Connect("localhost", timeouts.Long, nil))
 	defer conn.Close()

@@ -38,6 +38,7 @@ func (p *pair) storeForwards() (restart func()) {
 }
 
 func TestMessagesWaitingForAPeerSurviveARestart(t *testing.T) {
+	t.Parallel()
 	p := startPair(t, "")
 	restart := p.storeForwards()
 	p.farHolds(3, 0)
@@ -51,6 +52,7 @@ func TestMessagesWaitingForAPeerSurviveARestart(t *testing.T) {
 }
 
 func TestStoredMessagesForAFullQueueHoldUpNoOtherQueue(t *testing.T) {
+	t.Parallel()
 	p := startPair(t, "addressSettings: [{match: q, maxMessages: 1}]")
 	p.storeForwards()
 	p.farHolds(1, 0)

@@ -3,6 +3,8 @@ package replay
 import (
 	"bytes"
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -13,8 +15,21 @@ import (
 	"github.com/hyroute/hyroute/runtime/engine"
 )
 
+// compilationCache outlasts the run if it can, because a released core takes seconds to compile and never changes.
+func compilationCache() wazero.CompilationCache {
+	folder, err := os.UserCacheDir()
+	if err != nil {
+		return wazero.NewCompilationCache()
+	}
+	cache, err := wazero.NewCompilationCacheWithDir(filepath.Join(folder, "hyroute", "cores"))
+	if err != nil {
+		return wazero.NewCompilationCache()
+	}
+	return cache
+}
+
 func init() {
-	cached := runtimeConfig().WithCompilationCache(wazero.NewCompilationCache())
+	cached := runtimeConfig().WithCompilationCache(compilationCache())
 	runtimeConfig = func() wazero.RuntimeConfig { return cached }
 }
 
