@@ -179,7 +179,8 @@ quick: build bin/gotest $(if $(RACE),needs-compiler)
 	@$(MAKE) -k -j2 timed-unit-concurrent timed-unit-sequential timed-unit-web
 
 unit-concurrent: bin/gotest $(if $(RACE),needs-compiler)
-	$(if $(RACE),CGO_ENABLED=1) bin/gotest -log bin/logs/$@.json -- $(if $(RACE),-race) -shuffle=on -p 4 $(concurrent)
+	$(if $(RACE),CGO_ENABLED=1 GORACE=atexit_sleep_ms=0) \
+	  bin/gotest -log bin/logs/$@.json -- $(if $(RACE),-race) -timeout 30m -shuffle=on -p 4 $(concurrent)
 
 unit-sequential: bin/gotest
 	bin/gotest -log bin/logs/$@.json -- -shuffle=on $(sequential)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -158,6 +159,7 @@ func TestQueuesEscapesClientText(t *testing.T) {
 }
 
 func TestNativeQueueRefusalsNameTheLimit(t *testing.T) {
+	tier.Integration(t)
 	send := func(n *queueNode) error { return n.Queue("q").Send(n.ctx, make([]byte, 100<<10)) }
 	temporary := func(n *queueNode) error {
 		_, err := n.TemporaryQueue(n.ctx)

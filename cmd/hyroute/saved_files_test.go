@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/crypto/bcrypt"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // Each saves ASCII text as a Windows program does.
@@ -22,6 +24,7 @@ var savedAs = map[string]func(string) string{
 }
 
 func TestFilesSavedOnWindows(t *testing.T) {
+	tier.Integration(t)
 	public, private, _ := ed25519.GenerateKey(rand.Reader)
 	block := func(kind string) func([]byte, error) string {
 		return func(der []byte, err error) string {
@@ -66,6 +69,7 @@ func TestFilesSavedOnWindows(t *testing.T) {
 }
 
 func TestPasscodeWarnsOfWhatCannotBeSeen(t *testing.T) {
+	tier.Integration(t)
 	for in, want := range map[string]string{
 		"secret \r\n": "white space", "p\xe4ss\n": "not UTF-8", "a\u200bb": "invisible",
 	} {

@@ -7,13 +7,14 @@ import (
 
 	"github.com/hyroute/hyroute/e2e/driver/drivertest"
 	"github.com/hyroute/hyroute/e2e/firefox"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 func newPage(t *testing.T) *firefox.Page {
 	t.Helper()
 	path, err := firefox.Find()
 	if err != nil {
-		t.Skip(err)
+		tier.Unsupported(t, "%v", err)
 	}
 	browser, err := firefox.Start(t.Context(), nil, exec.CommandContext(t.Context(), path))
 	if err != nil {
@@ -31,4 +32,7 @@ func newPage(t *testing.T) *firefox.Page {
 	return page
 }
 
-func TestPage(t *testing.T) { drivertest.TestPage(t, newPage(t)) }
+func TestPage(t *testing.T) {
+	tier.Integration(t)
+	drivertest.TestPage(t, newPage(t))
+}

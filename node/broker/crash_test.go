@@ -161,6 +161,7 @@ func describeSurvivors(q *queue) (text string) {
 }
 
 func TestCrashAndReplay(t *testing.T) {
+	tier.Integration(t)
 	var compactions uint64
 	for seed := range tier.EachSeed(25) {
 		synctest.Test(t, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 	"github.com/hyroute/hyroute/node/internal/storage/journal/journaltest"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -162,6 +163,7 @@ func TestStoppedBrokerConfirmsNothingAndFreesItsMemory(t *testing.T) {
 }
 
 func TestBacklogBeyondTheBudgetCanBeDeadLettered(t *testing.T) {
+	tier.Integration(t)
 	log, settings := &journaltest.Log{}, Settings{DeadLetter: queueAt("dead")}
 	f := restoreFixture(t, log, settings)
 	for range 5000 {

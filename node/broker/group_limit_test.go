@@ -147,6 +147,7 @@ func newGroupModel(t *testing.T, seed uint64, name string, window int) *groupMod
 
 // With any window, the other groups are delivered while one is stuck, and each group keeps its order.
 func TestDispatchPassesAStuckGroup(t *testing.T) {
+	tier.Integration(t)
 	for seed := range tier.EachSeed(36) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

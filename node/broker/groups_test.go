@@ -72,6 +72,7 @@ func TestSlowGroup(t *testing.T) {
 
 // Whatever consumers do, the messages of a group are handled in their order, each once.
 func TestGroupsKeepTheirOrder(t *testing.T) {
+	tier.Integration(t)
 	for seed := range tier.EachSeed(200) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		_, q, send := grouped(t)
@@ -133,6 +134,7 @@ func TestGroupOfWhoSuspends(t *testing.T) {
 
 // What consumers leave of their groups goes back among what others left, in no more than the time that it takes to look at it once.
 func TestGroupsThatAreLeft(t *testing.T) {
+	tier.Integration(t)
 	_, q, send := grouped(t)
 	slow := []*worker{employ(t, q, 1), employ(t, q, 1)}
 	send("a", 0)

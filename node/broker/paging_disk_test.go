@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/drops"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 	"github.com/hyroute/hyroute/node/internal/storage/journal/journaltest"
@@ -180,6 +181,7 @@ func TestQuotaRefusesUntilSomeIsConsumed(t *testing.T) {
 }
 
 func TestLargeBacklogIsDeletedInSteps(t *testing.T) {
+	tier.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		const count = removalBatch + 100
 		log := &journaltest.Log{}

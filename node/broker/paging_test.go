@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/drops"
 	"github.com/hyroute/hyroute/node/internal/storage/journal/journaltest"
@@ -86,6 +87,7 @@ func (f fixture) drain(q Queue, first, end int) {
 }
 
 func TestBacklogOfManyBudgetsSurvivesCrashesInOrder(t *testing.T) {
+	tier.Integration(t)
 	const count = 8000
 	log := &journaltest.Log{Slack: smallBudget / 2}
 	f := smallFixture(t, log)
@@ -113,6 +115,7 @@ func liveHeap() int {
 
 // The heap is measured, because the budget only knows what the broker tells it.
 func TestPagedMessageCostsAFewBytes(t *testing.T) {
+	tier.Integration(t)
 	const count = 40_000
 	log := &journaltest.Log{Slack: 4 << 20}
 	open := func() fixture {
@@ -136,6 +139,7 @@ func TestPagedMessageCostsAFewBytes(t *testing.T) {
 }
 
 func TestEveryKindOfBacklogLeavesMemory(t *testing.T) {
+	tier.Integration(t)
 	const count, size = 3000, 1000
 	q := queueAt("q")
 	for name, run := range map[string]func(f fixture){
@@ -232,6 +236,7 @@ func TestEveryKindOfBacklogLeavesMemory(t *testing.T) {
 }
 
 func TestBacklogIsConsumedUnderAnyBudget(t *testing.T) {
+	tier.Integration(t)
 	const count, size = 40, 200_000
 	for _, limit := range []int64{1, 64 << 10, smallBudget} {
 		synctest.Test(t, func(t *testing.T) {

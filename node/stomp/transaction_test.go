@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
@@ -94,6 +95,7 @@ func TestSenderWaitsForRoom(t *testing.T) {
 
 // What a client has open is bounded, however many transactions it is in. What is over counts no more.
 func TestOpenTransactionsAreBounded(t *testing.T) {
+	tier.Integration(t)
 	c := login(t, serve(t, &Server{}, ""), V12)
 	large := strings.Repeat("x", 15<<20)
 	for _, end := range []string{"ABORT", "COMMIT"} {

@@ -225,6 +225,7 @@ func (c *conversation) check(e Event) {
 }
 
 func TestFaultyNodeWithMessagesAndStates(t *testing.T) {
+	tier.Integration(t)
 	eachSeed(t, func(r run) {
 		c := &conversation{run: r, sequences: map[string]*sequence{}, states: map[string]int{}}
 		c.addSender()

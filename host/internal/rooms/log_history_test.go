@@ -6,6 +6,7 @@ import (
 
 	"github.com/hyroute/hyroute/host/internal/rooms/stored"
 	"github.com/hyroute/hyroute/internal/roomwire"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // A historyLog serves finds, erasures and reads from the end, over the entries of a memoryLog.
@@ -62,6 +63,7 @@ func (h *historyLog) answer(
 // Whatever a node does with one entry, a member that pages back to the start gets nothing twice, and all or a gap.
 // Only a writer's last entry can go unnoticed.
 func TestFaultyNodeWithPagesAndErasures(t *testing.T) {
+	tier.Integration(t)
 	eachSeed(t, func(r run) {
 		history := &historyLog{proofs: map[string][]byte{}}
 		r.log.history = history

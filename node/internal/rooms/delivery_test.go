@@ -246,6 +246,7 @@ func TestStalledMemberHoldsUpNobodyAndIsTold(t *testing.T) {
 
 // Each membership counts its packets from 0, so one of the old feed must not arrive after the new welcome.
 func TestPacketsFromBeforeAnEvictionDisplaceNoLaterOnes(t *testing.T) {
+	tier.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		a, b, c := startBubbleSite(t, "limits: {memory: 16MiB}").trio(0)
 		synctest.Wait()

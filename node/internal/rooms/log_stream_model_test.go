@@ -46,6 +46,7 @@ type streamRun struct {
 // TestStreamModel checks that a log has exactly the confirmed entries, each writer's in order, and that every follower
 // gets that same sequence. Rate limits and entries that are too big refuse batches in the middle of a pipeline.
 func TestStreamModel(t *testing.T) {
+	tier.Integration(t)
 	for seed := range tier.EachSeed(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/server"
 )
@@ -130,6 +131,7 @@ func TestTheNodeForgetsAFollowerThatHasGone(t *testing.T) {
 }
 
 func TestStreamedEntriesTakeOnlyTheLinksDelay(t *testing.T) {
+	tier.Integration(t)
 	const near, far = 30 * time.Millisecond, 300 * time.Millisecond
 	for _, c := range []struct{ writer, reader time.Duration }{{near, 0}, {0, near}, {far, 0}, {0, far}} {
 		t.Run(fmt.Sprint(c.writer, c.reader), func(t *testing.T) {
@@ -182,6 +184,7 @@ func expectValues(t *testing.T, entries <-chan *host.RoomLogItem, values [][]byt
 }
 
 func TestASlowApplicationStopsThePushes(t *testing.T) {
+	tier.Integration(t)
 	withBubbleNode(t, func(t *testing.T, n *bubble.Node) {
 		values := appendRandom(t, openRouted(t, n, testbed.Shape{}), 80, 256<<10)
 		reader := openRouted(t, n, testbed.Shape{Rate: 10 << 20, Delay: time.Millisecond})
@@ -194,6 +197,7 @@ func TestASlowApplicationStopsThePushes(t *testing.T) {
 }
 
 func TestPagesInFlightOutlastASocket(t *testing.T) {
+	tier.Integration(t)
 	withBubbleNode(t, func(t *testing.T, n *bubble.Node) {
 		values := appendRandom(t, openRouted(t, n, testbed.Shape{}), 16, 256<<10)
 		reader := openRouted(t, n, testbed.Shape{Rate: 100 << 10, Delay: 20 * time.Millisecond})
@@ -208,6 +212,7 @@ func TestPagesInFlightOutlastASocket(t *testing.T) {
 
 // The pacing of sessions and sockets decides how near both come to a bare socket.
 func TestCatchingUpIsAsFastAsOneMessage(t *testing.T) {
+	tier.Integration(t)
 	const rate = 10_000_000 / 8
 	for _, size := range []int{500_000, 4_000_000} {
 		for _, delay := range []time.Duration{30 * time.Millisecond, 300 * time.Millisecond} {

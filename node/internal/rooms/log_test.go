@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/roomwire"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/server"
 )
 
@@ -235,6 +236,7 @@ func TestAnArchiveLacksADeletedLog(t *testing.T) {
 }
 
 func TestAnArchiveHasTheLogButNotItsSecret(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	s, private := newSite(t, server.Config{DataDir: t.TempDir()}), host.JoinOptions{Secret: secret}
 	export := func(wantFormat int) *bytes.Buffer {

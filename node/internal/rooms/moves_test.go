@@ -140,6 +140,7 @@ func (l *ledger) awaitReturns() {
 // TestMovesLoseNothing adds and removes nodes under traffic. Members must notice nothing: no gap, no leave, and all
 // messages once and in order, also those of callers of the HTTP API and of visitors that leave at once.
 func TestMovesLoseNothing(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	for seed := range tier.EachSeed(1) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -49,6 +49,7 @@ func (c *counter) count() {
 
 // TestOutagesLoseNothingSilently mixes restarts of the node with outages of members, around the grace period.
 func TestOutagesLoseNothingSilently(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	for seed := range tier.EachSeed(10) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/feedwire"
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // overhear has a send a text, and returns what b has read from its connection meanwhile.
@@ -167,6 +168,7 @@ func TestANewPolicyAppliesToTheFeed(t *testing.T) {
 }
 
 func TestMembersAtEveryNodeGetTheirFeedsOnTheSocket(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	c := startCluster(t, 2, noFailures, "")
 	a := c.sites[0].join("a", 0, host.Options{})

@@ -5,9 +5,12 @@ import (
 	"net"
 	"slices"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 func TestMembersConnectExactlyIfTheyShareASecret(t *testing.T) {
+	tier.Integration(t)
 	port := must(net.Listen("tcp", "127.0.0.1:0"))
 	defer port.Close()
 	var members [][2]string

@@ -7,10 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/broker"
 )
 
 func TestStuckGroupHoldsUpNoOther(t *testing.T) {
+	tier.Integration(t)
 	for _, c := range []struct {
 		name        string
 		like        broker.Message

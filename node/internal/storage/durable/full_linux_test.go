@@ -69,6 +69,7 @@ func (o owner) sendWhenRoom(queue, body string) {
 }
 
 func TestFullDiskRecoversWhenDrained(t *testing.T) {
+	tier.Integration(t)
 	withSmallDisk(t, func() {
 		s := newSite(t, natstest.Single(t))
 		o := s.open()
@@ -94,6 +95,7 @@ func TestFullDiskRecoversWhenDrained(t *testing.T) {
 }
 
 func TestDiskFilledByAnotherProgram(t *testing.T) {
+	tier.Integration(t)
 	withSmallDisk(t, func() {
 		s := newSite(t, natstest.Single(t))
 		o, other := s.open(), filepath.Join(t.TempDir(), "other")

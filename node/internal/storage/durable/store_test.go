@@ -208,6 +208,7 @@ func TestWriteWithLostAcknowledgementIsStoredOnce(t *testing.T) {
 }
 
 func TestLargeTransactionIsAtomic(t *testing.T) {
+	tier.Integration(t)
 	s := newSite(t, natstest.Single(t))
 	s.js = unreliable{s.js, func(m *nats.Msg) error {
 		if bytes.Contains(m.Data, []byte("crash here")) {
@@ -225,6 +226,7 @@ func TestLargeTransactionIsAtomic(t *testing.T) {
 }
 
 func TestDiskUseFollowsTheBacklog(t *testing.T) {
+	tier.Integration(t)
 	s := newSite(t, natstest.Single(t))
 	o := s.open()
 	check(t, o.send("old", "stays"))
@@ -253,6 +255,7 @@ func flipByte(path string) error {
 }
 
 func TestDamageFailsTheOpen(t *testing.T) {
+	tier.Integration(t)
 	for name, damage := range map[string]func(blocks []string) error{
 		"first file deleted":  func(b []string) error { return os.Remove(b[0]) },
 		"middle file deleted": func(b []string) error { return os.Remove(b[1]) },

@@ -24,6 +24,7 @@ import (
 const nowhere = "ws://127.0.0.1:1/ws"
 
 func TestAJobOfACrashedRunGoesToAnotherWorker(t *testing.T) {
+	tier.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		node := bubble.Start(t, server.Config{})
 		key, err := identity.New()
@@ -127,6 +128,7 @@ func visit(t *testing.T, node *bubble.Node, visitors int) {
 }
 
 func TestATemporaryQueueOutlastsItsClientsSessions(t *testing.T) {
+	tier.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		node := startSmallNode(t)
 		client, router := node.ConnectRouted(host.Options{})
@@ -155,6 +157,7 @@ func TestATemporaryQueueOutlastsItsClientsSessions(t *testing.T) {
 }
 
 func TestAFullNodeKeepsWhomItAdmitted(t *testing.T) {
+	tier.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		node := bubble.Start(t, server.Config{})
 		backend, router := node.ConnectRouted(host.Options{})

@@ -14,6 +14,7 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/server"
 )
 
@@ -42,6 +43,7 @@ func connectCounted(node *bubble.Node) (*host.Runtime, *atomic.Int64) {
 }
 
 func TestAnIdleClientCostsOnlyItsHeartbeat(t *testing.T) {
+	tier.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		node := bubble.Start(t, server.Config{})
 		publisher := node.Connect(host.Options{})
@@ -78,6 +80,7 @@ func TestAnIdleClientCostsOnlyItsHeartbeat(t *testing.T) {
 }
 
 func TestDeliveriesShareOneReceipt(t *testing.T) {
+	tier.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		node := bubble.Start(t, server.Config{})
 		publisher := node.Connect(host.Options{})
@@ -99,6 +102,7 @@ func TestDeliveriesShareOneReceipt(t *testing.T) {
 }
 
 func TestAFailedHandlerGetsItsMessageAgain(t *testing.T) {
+	tier.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		r := bubble.Start(t, server.Config{}).Connect(host.Options{})
 		calls := make(chan string, 10)
@@ -124,6 +128,7 @@ func TestAFailedHandlerGetsItsMessageAgain(t *testing.T) {
 }
 
 func TestAJobForAnIdleConsumerNeedsNoRenewal(t *testing.T) {
+	tier.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		const delay = 100 * time.Millisecond
 		node := bubble.Start(t, server.Config{})

@@ -10,10 +10,12 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/server"
 )
 
 func TestAListenerThatWaitsForTheNodeSendsNoProbes(t *testing.T) {
+	tier.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		var trace testbed.Buffer
 		node := bubble.Start(t, server.Config{})
@@ -39,6 +41,7 @@ func TestAListenerThatWaitsForTheNodeSendsNoProbes(t *testing.T) {
 // A client that has missed the answer to its first login logs in as a new run does. Only a further request shows the
 // node that the subscription which followed that login is still wanted.
 func TestASubscriptionOutlastsTheLossOfTheFirstAnswer(t *testing.T) {
+	tier.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		const delay = 100 * time.Millisecond
 		node := bubble.Start(t, server.Config{})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 const (
@@ -56,6 +57,7 @@ func (s *site) waiting(queue string) (count int) {
 }
 
 func TestARefusedLoginFailsTheFirstFlightAtOnce(t *testing.T) {
+	tier.Integration(t)
 	for name, token := range map[string]string{"no token": "", "bad token": badToken} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -84,6 +86,7 @@ func TestARefusedLoginFailsTheFirstFlightAtOnce(t *testing.T) {
 }
 
 func TestAStaleTokenLosesNothing(t *testing.T) {
+	tier.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, true)
 		furnish(s)
@@ -109,6 +112,7 @@ func TestAStaleTokenLosesNothing(t *testing.T) {
 
 // The third token is accepted, but the calls have failed by then.
 func TestFailedCallsDoNotFollowALaterLogin(t *testing.T) {
+	tier.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, true)
 		furnish(s)
@@ -145,6 +149,7 @@ func TestFailedCallsDoNotFollowALaterLogin(t *testing.T) {
 }
 
 func TestPinsApplyToTheHandshake(t *testing.T) {
+	tier.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, false)
 		furnish(s)
@@ -166,6 +171,7 @@ func TestPinsApplyToTheHandshake(t *testing.T) {
 }
 
 func TestAJoinThatIsCancelledDuringTheLoginLeaves(t *testing.T) {
+	tier.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, true)
 		room := s.join(s.near, "watched", "")

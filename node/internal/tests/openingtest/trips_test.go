@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 const roomSecret = "a secret of more than 16 bytes"
@@ -112,6 +113,7 @@ var logins = []struct {
 }
 
 func TestRoundTripsUntilFirstUse(t *testing.T) {
+	tier.Integration(t)
 	for _, login := range logins {
 		for _, u := range uses {
 			t.Run(login.name+"/"+u.name, func(t *testing.T) {
@@ -128,6 +130,7 @@ func TestRoundTripsUntilFirstUse(t *testing.T) {
 
 // The join waits for a distant member for at most 500 ms, in which the newcomer is told that it is ready.
 func TestRoundTripsBesideADistantMember(t *testing.T) {
+	tier.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		const long = 2 * roundTrip
 		s := newSite(t, false)
@@ -158,6 +161,7 @@ var resumptions = []resumption{
 }
 
 func TestRoundTripsUntilMessagesFlowAgain(t *testing.T) {
+	tier.Integration(t)
 	for _, login := range logins {
 		for _, r := range resumptions {
 			t.Run(login.name+"/"+r.name, func(t *testing.T) {

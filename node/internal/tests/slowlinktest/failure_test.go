@@ -97,6 +97,7 @@ func (p *pair) chat() {
 }
 
 func TestFailureOnAFastLinkIsNoticedQuickly(t *testing.T) {
+	tier.Integration(t)
 	failures := []struct {
 		name   string
 		strike func(*pair)

@@ -8,6 +8,7 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/server"
 )
 
@@ -48,6 +49,7 @@ func transfer(t *testing.T, sender, receiver *host.Runtime, lane string) {
 
 // The small first flight must not cost a fast link much time.
 func TestTransferOnALongFastLinkStartsQuickly(t *testing.T) {
+	tier.Integration(t)
 	const maxRoundTrips = 6.5
 	onLongLink(t, func(t *testing.T, sender, receiver *host.Runtime) {
 		start := time.Now()
@@ -60,6 +62,7 @@ func TestTransferOnALongFastLinkStartsQuickly(t *testing.T) {
 
 // A new lane shares its path's limit, so its first flight can be large.
 func TestFirstFlightOfANewLaneIsSentOnce(t *testing.T) {
+	tier.Integration(t)
 	onLongLink(t, func(t *testing.T, sender, receiver *host.Runtime) {
 		transfer(t, sender, receiver, "")
 		before, _ := duplicates(t.Context(), sender)
@@ -72,6 +75,7 @@ func TestFirstFlightOfANewLaneIsSentOnce(t *testing.T) {
 
 // On a slow link the first answer comes before the second chunk has arrived, and settles all that it confirms.
 func TestFirstFlightOnASlowLinkIsSentOnce(t *testing.T) {
+	tier.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		node := bubble.Start(t, server.Config{})
 		router := node.StartRouter()

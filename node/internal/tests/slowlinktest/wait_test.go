@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // slowDownlink is a client that receives at the slowest rate.
@@ -33,6 +34,7 @@ func every(start, step time.Duration, count int) []time.Duration {
 
 // The quiet room's packets are unreported when the socket breaks, so a session repeats them.
 func TestAQuietRoomsRepeatsPassALargeMessage(t *testing.T) {
+	tier.Integration(t)
 	checkWaits(t, 1, story{
 		clients:   []profile{slowDownlink, {}},
 		rooms:     1,
@@ -44,6 +46,7 @@ func TestAQuietRoomsRepeatsPassALargeMessage(t *testing.T) {
 
 // A client with a policy has no feed on its socket.
 func TestAQuietRoomInASessionPassesALargeMessage(t *testing.T) {
+	tier.Integration(t)
 	client := slowDownlink
 	client.policy = true
 	checkWaits(t, 1.5, story{
@@ -60,6 +63,7 @@ func TestAQuietRoomInASessionPassesALargeMessage(t *testing.T) {
 
 // A busy room with few bytes in flight continues in the default lane after a reconnect, and must leave it again.
 func TestAnswersPassABacklogThatBeganDuringAReconnect(t *testing.T) {
+	tier.Integration(t)
 	client := slowDownlink
 	client.up.Delay = maxRoundTrip / 2
 	client.down.Delay = maxRoundTrip / 2
@@ -77,6 +81,7 @@ func TestAnswersPassABacklogThatBeganDuringAReconnect(t *testing.T) {
 }
 
 func TestAQuietRoomPassesOneThatFilledTheWindowAlone(t *testing.T) {
+	tier.Integration(t)
 	checkWaits(t, 1, story{
 		clients: []profile{slowDownlink, {}, {}},
 		rooms:   1,
