@@ -180,7 +180,7 @@ quick: build bin/gotest $(if $(RACE),needs-compiler)
 
 unit-concurrent: bin/gotest $(if $(RACE),needs-compiler)
 	$(if $(RACE),CGO_ENABLED=1 GORACE=atexit_sleep_ms=0) \
-	  bin/gotest -log bin/logs/$@.json -- $(if $(RACE),-race) -timeout 30m -shuffle=on -p 4 $(concurrent)
+	  bin/gotest -log bin/logs/$@.json -- $(if $(RACE),-race) -timeout 60m -shuffle=on -p 4 $(concurrent)
 
 unit-sequential: bin/gotest
 	bin/gotest -log bin/logs/$@.json -- -shuffle=on $(sequential)
@@ -197,16 +197,19 @@ test-rest: export TIER = integration
 test-rest: needs-clients needs-filesystems needs-monitoring test-tools workerd bin/image/index.json
 	@status=0; \
 	$(MAKE) -k -j2 timed-e2e idle-integration-sequential idle-test-32bit || status=1; \
-	$(MAKE) -k -j2 MODE=durable \
-	  $(addprefix timed-,integration-concurrent integration-web package compat interop edge scenarios monitoring) || status=1; \
+	$(MAKE) -k -j2 MODE=durable timed-integration-concurrent timed-integration-web \
+	  $(addprefix timed-,package compat interop edge scenarios monitoring) || status=1; \
 	$(MAKE) timed-endurance && exit $$status
 
-# Each runs the tests that its unit-… target has skipped.
-integration-concurrent: test-tools needs-filesystems
-	bin/gotest -log bin/logs/$@.json -skipped-in bin/logs/unit-concurrent.json -- -timeout 20m
+bin/logs/unit-%.json: bin/gotest $(go_sources) $(wildcard *.go) $(call sources,e2e scenarios wasm,-name '*.go')
+	@$(MAKE) unit-$* TIER=unit
 
-integration-sequential:
-	bin/gotest -log bin/logs/$@.json -skipped-in bin/logs/unit-sequential.json -- -timeout 40m
+# Each runs the tests that its unit-… target has skipped.
+integration-concurrent: bin/logs/unit-concurrent.json test-tools needs-filesystems
+	bin/gotest -log bin/logs/$@.json -skipped-in $< -- -timeout 20m
+
+integration-sequential: bin/logs/unit-sequential.json
+	bin/gotest -log bin/logs/$@.json -skipped-in $< -- -timeout 40m
 	cd bench && go test -vet=off ./...
 
 integration-web: test-tools

@@ -32,7 +32,8 @@ func TestEveryChosenJobRunsOnce(t *testing.T) {
 		jobs, err := choose(s)
 		testbed.Check(t, err)
 		runs := map[[2]string]int{}
-		for l := range runBatches(schedule(jobs, s.short), func(j job) line { return line{Case: j.name, Pair: j.pair} }) {
+		run := func(j job) line { return line{Case: j.name, Pair: j.pair} }
+		for l := range runBatches(schedule(jobs, s.short), run) {
 			runs[[2]string{l.Case, l.Pair}]++
 		}
 		for _, j := range jobs {

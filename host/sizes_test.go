@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -47,6 +49,11 @@ func paths(t *testing.T, test func(t *testing.T, o Options, path Path)) {
 	}
 }
 
+func detectsRaces() bool {
+	build, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+}
+
 // TestMessagesOfAllSizesArriveUnchanged sends bytes of all sizes, which arrive as they left, and text that is longer in bytes than in characters.
 func TestMessagesOfAllSizesArriveUnchanged(t *testing.T) {
 	tier.Integration(t)
@@ -58,7 +65,11 @@ func TestMessagesOfAllSizesArriveUnchanged(t *testing.T) {
 		}
 		alice, bob := joined(t, ctx, o, path)
 		random := rand.NewChaCha8([32]byte{1})
-		for _, size := range []int{0, 1, 15_997, 15_998, 15_999, 16_000, 65_536, 190_000, 262_145, 1 << 20, 16 << 20} {
+		largest := 16 << 20
+		if detectsRaces() { // that makes a data channel too slow
+			largest = 2 << 20
+		}
+		for _, size := range []int{0, 1, 15_997, 15_998, 15_999, 16_000, 65_536, 190_000, 262_145, 1 << 20, largest} {
 			value := make([]byte, size)
 			random.Read(value)
 			sent := alice.Post(Draft{To: bob.Address(), Value: value})

@@ -39,7 +39,7 @@ jobs:
             /go/pkg/mod
             ~/.cache/go-build
             ~/.cache/staticcheck
-            ~/.cache/hyroute
+            ~/.cache/hyroute/go*
             ~/.npm
             ~/.m2/repository
           key: >-

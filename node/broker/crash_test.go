@@ -163,7 +163,8 @@ func describeSurvivors(q *queue) (text string) {
 func TestCrashAndReplay(t *testing.T) {
 	tier.Integration(t)
 	var compactions uint64
-	for seed := range tier.EachSeed(25) {
+	const usualSeeds = 25
+	for seed := range tier.EachSeed(usualSeeds) {
 		synctest.Test(t, func(t *testing.T) {
 			log := &journaltest.Log{}
 			w := &crashWalk{fixture: restoreFixture(t, log, crashSettings), random: rand.New(rand.NewPCG(seed, 0))}
@@ -186,6 +187,9 @@ func TestCrashAndReplay(t *testing.T) {
 				t.Errorf("seed %d: an empty broker keeps %d bytes in its journal", seed, live)
 			}
 		})
+	}
+	if tier.Narrowed(usualSeeds) {
+		return
 	}
 	if compactions == 0 {
 		t.Error("the walks never compacted")

@@ -245,7 +245,7 @@ func TestMangledStates(t *testing.T) {
 			}
 		})
 	}
-	r := rand.New(rand.NewPCG(1, 2))
+	r := rand.New(rand.NewPCG(uint64(tier.FirstSeed()), 2))
 	read := 0
 	mangles := tier.Seeds(3000)
 	for n := range mangles {

@@ -232,7 +232,7 @@ func TestARelayThatFailsCostsLittle(t *testing.T) {
 	for name, fault := range relayFaults {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for i := range tier.EachSeed(6) {
+			for i := range uint64(6) {
 				at := []uint64{500, 1700, 0, 150, 900, 1300}[i] // before, in and after the race
 				x := newTransfer(longLink)
 				x.after(at, func() { fault(x) })

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"slices"
 	"testing"
-
-	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 // TestBulkDataFollowsPolicyAndWish sends a file beside a slow channel, and asks for the route meanwhile.
@@ -48,7 +46,7 @@ func TestBulkDataFollowsPolicyAndWish(t *testing.T) {
 }
 
 func TestSomeSeedsMoveBulkData(t *testing.T) {
-	for seed := range tier.EachSeed(500) {
+	for seed := range uint64(500) {
 		p, moved := Generate(seed), false
 		if slices.ContainsFunc(p.Bodies, func(b BodyPlan) bool { return b.BulkRelay > 0 }) {
 			Run(p, Linked(), func(step []byte) { moved = moved || bytes.Contains(step, []byte("reason=faster")) })

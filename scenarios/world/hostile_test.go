@@ -26,7 +26,7 @@ func hostile(fault func() func([]engine.Effect) []engine.Effect) Kit {
 // refused or late; nobody is ever handed it in another's name.
 func TestForgedSenderIsNeverBelieved(t *testing.T) {
 	tier.Integration(t)
-	forged, seeds := 0, tier.Seeds(150)
+	forged, seeds := 0, 150
 	for seed := range tier.EachSeed(seeds) {
 		p := Generate(seed)
 		victim := p.Bodies[len(p.Bodies)-1].Endpoints[0]
@@ -44,7 +44,7 @@ func TestForgedSenderIsNeverBelieved(t *testing.T) {
 			t.Fatalf("seed %d: %v", seed, r.Failure)
 		}
 	}
-	if forged == 0 {
+	if forged == 0 && !tier.Narrowed(seeds) {
 		t.Error("nothing was forged")
 	}
 }
@@ -58,7 +58,7 @@ func ofThePeer(rule string) bool {
 // within bounds, settle what was posted once and in time, and keep all else that a body relies on.
 func TestHostilePeerHarmsOnlyItself(t *testing.T) {
 	tier.Integration(t)
-	seeds := tier.Seeds(300)
+	const seeds = 300
 	spoiled := 0
 	for seed := range tier.EachSeed(seeds) {
 		c := newChance(seed, "hostile")
@@ -75,7 +75,7 @@ func TestHostilePeerHarmsOnlyItself(t *testing.T) {
 			t.Errorf("seed %d: %v", seed, r.Failure)
 		}
 	}
-	if spoiled == 0 {
+	if spoiled == 0 && !tier.Narrowed(seeds) {
 		t.Error("nothing was spoiled")
 	}
 }

@@ -30,7 +30,8 @@ func TestModuleGivesTheSameTraces(t *testing.T) {
 		}
 		return machine.RestoreModule(wasm, snapshot, options)
 	}
-	for seed := range tier.EachSeed(12) {
+	const usualSeeds = 12
+	for seed := range tier.EachSeed(usualSeeds) {
 		p := Generate(seed)
 		linked := Run(p, Linked(), nil)
 		if linked.Failure != nil {
@@ -45,6 +46,9 @@ func TestModuleGivesTheSameTraces(t *testing.T) {
 				t.Errorf("seed %d: %s: another trace than with the linked engine", seed, name)
 			}
 		}
+	}
+	if tier.Narrowed(usualSeeds) {
+		return
 	}
 	if restored < 10 {
 		t.Errorf("only %d restores", restored)

@@ -39,10 +39,14 @@ func TestParsePlanSaysWhatIsWrong(t *testing.T) {
 
 func TestGenerateUsesEveryVerb(t *testing.T) {
 	seen := map[Verb]int{}
-	for seed := range tier.EachSeed(500) {
+	const usualSeeds = 500
+	for seed := range tier.EachSeed(usualSeeds) {
 		for _, a := range Generate(seed).Actions {
 			seen[a.Do]++
 		}
+	}
+	if tier.Narrowed(usualSeeds) {
+		return
 	}
 	for v := range handlers {
 		if seen[v] == 0 {

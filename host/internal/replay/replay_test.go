@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -21,7 +22,13 @@ func compilationCache() wazero.CompilationCache {
 	if err != nil {
 		return wazero.NewCompilationCache()
 	}
-	cache, err := wazero.NewCompilationCacheWithDir(filepath.Join(folder, "hyroute", "cores"))
+	// In a test binary, wazero does not know its own version.
+	modules, err := os.ReadFile("../../../go.mod")
+	if err != nil {
+		return wazero.NewCompilationCache()
+	}
+	version := regexp.MustCompile(`wazero v\S+`).FindString(string(modules))
+	cache, err := wazero.NewCompilationCacheWithDir(filepath.Join(folder, "hyroute", version))
 	if err != nil {
 		return wazero.NewCompilationCache()
 	}

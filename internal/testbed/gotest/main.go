@@ -37,7 +37,7 @@ func run(logFile, unitLog string, args []string) error {
 	if err := os.MkdirAll(filepath.Dir(logFile), 0o777); err != nil {
 		return err
 	}
-	log, err := os.Create(logFile)
+	log, err := os.Create(logFile + ".part") // an interrupted run must not pass for a whole one
 	if err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func run(logFile, unitLog string, args []string) error {
 	} else {
 		err = runSkipped(r, unitLog, args)
 	}
-	return errors.Join(r.conclude(), err)
+	return errors.Join(r.conclude(), err, os.Rename(log.Name(), logFile))
 }
 
 func goTest(r *report, args []string, env ...string) error {
@@ -79,6 +79,9 @@ func runSkipped(r *report, unitLog string, args []string) error {
 		return err
 	}
 	skipped := unit.integration
+	if len(skipped) == 0 { // that run had a higher tier
+		r.results = unit.results
+	}
 	mostTestsFirst := func(a, b string) int { return len(skipped[b]) - len(skipped[a]) }
 	packages := slices.SortedFunc(maps.Keys(skipped), mostTestsFirst)
 	errs := make([]error, len(packages))

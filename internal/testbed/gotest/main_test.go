@@ -25,7 +25,7 @@ func runUnitTier(t *testing.T) string {
 }
 
 func TestTwoRunsPlayEachTestOnce(t *testing.T) {
-	if err := run(os.DevNull, runUnitTier(t), nil); err != nil {
+	if err := run(filepath.Join(t.TempDir(), "log"), runUnitTier(t), nil); err != nil {
 		t.Fatal(err)
 	}
 	played, err := os.ReadFile(os.Getenv("PLAYED"))
@@ -50,7 +50,7 @@ func TestRunsThatMustFail(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv(c.variable, c.value)
-			err := run(os.DevNull, c.unitLog, c.args)
+			err := run(filepath.Join(t.TempDir(), "log"), c.unitLog, c.args)
 			if err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("got %v, want an error with %q", err, c.want)
 			}

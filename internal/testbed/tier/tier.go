@@ -72,6 +72,9 @@ func EachSeed(usual int) iter.Seq[uint64] {
 	}
 }
 
+// Narrowed reports whether some of the usual seeds are left out. The others need not reach every kind of event.
+func Narrowed(usual int) bool { return Seeds(usual) < usual || os.Getenv("FIRST_SEED") != "" }
+
 // chosen reads TIER at each call, because the cache of `go test` misses variables that are read before the tests begin.
 func chosen() level {
 	name := os.Getenv("TIER")

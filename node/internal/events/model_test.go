@@ -70,7 +70,7 @@ func TestEventsAreTrueAndConverge(t *testing.T) {
 
 func newRun(t *testing.T, seed int, tally map[string]int) *run {
 	r := &run{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), t: t, users: &users{online: map[Subject]bool{}}}
-	r.logf("seed %d; repeat it with FIRST_SEED=%[1]d SEEDS=1", seed)
+	r.logf("seed %d; repeat: TIER=integration FIRST_SEED=%[1]d SEEDS=1", seed)
 	groups := [][]string{{"rooms", "members"}, {"rooms", "members"}, {"rooms"}, {"members"}}[r.IntN(4)]
 	r.settings.Events.Publish = append(groups, "users", "logs")
 	r.chooseLimit(seed)

@@ -65,7 +65,8 @@ type spaceModel struct {
 func TestDeletingFreesSpace(t *testing.T) {
 	tier.Integration(t)
 	kills := 0
-	for seed := range tier.EachSeed(12) {
+	const usualSeeds = 12
+	for seed := range tier.EachSeed(usualSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := newSpaceModel(t, seed)
@@ -78,6 +79,9 @@ func TestDeletingFreesSpace(t *testing.T) {
 				kills += m.kills
 			})
 		})
+	}
+	if tier.Narrowed(usualSeeds) {
+		return
 	}
 	if kills == 0 {
 		t.Error("no node was killed while it freed space")

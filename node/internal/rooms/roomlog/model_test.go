@@ -70,7 +70,8 @@ type model struct {
 func TestModel(t *testing.T) {
 	tier.Integration(t)
 	seen := map[string]int{}
-	for seed := range tier.EachSeed(50) {
+	const usualSeeds = 50
+	for seed := range tier.EachSeed(usualSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := &model{random: rand.New(rand.NewPCG(seed, 1)), seen: seen}
@@ -99,6 +100,9 @@ func TestModel(t *testing.T) {
 				m.checkEmpty(modelRooms...)
 			})
 		})
+	}
+	if tier.Narrowed(usualSeeds) {
+		return
 	}
 	outcomes := []string{"repeat", "full", "disk", "quota", "replaced", "late", "lost", "gap", "kill"}
 	outcomes = append(outcomes, "export", "fault", "erased", "erased a user", "not erasable", "not the author")

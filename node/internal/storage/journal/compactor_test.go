@@ -275,7 +275,8 @@ func (l *swingingLog) Append(ctx context.Context, record []byte, keep uint64) (u
 // With the reserve nearly gone, one change makes the journal write each entry at most once more.
 func TestCompactionEndsInTheLastOfTheReserve(t *testing.T) {
 	compactions := uint64(0)
-	for seed := range tier.EachSeed(200) {
+	const usualSeeds = 200
+	for seed := range tier.EachSeed(usualSeeds) {
 		synctest.Test(t, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 1))
 			log, slack := &swingingLog{random: rand.New(rand.NewPCG(seed, 2))}, int64(4<<10)<<(seed%5)
@@ -307,6 +308,9 @@ func TestCompactionEndsInTheLastOfTheReserve(t *testing.T) {
 			}
 			compactions += after.Compactions - before.Compactions
 		})
+	}
+	if tier.Narrowed(usualSeeds) {
+		return
 	}
 	if compactions == 0 {
 		t.Error("no journal was compacted")

@@ -95,7 +95,7 @@ func playDirect(t *testing.T, count, sites int, setUp func() *site) {
 				g := &generator{Rand: rand.New(rand.NewPCG(uint64(seed), 2)), prefix: fmt.Sprint("s", seed)}
 				r := &directRun{generator: g, site: s, tally: tallies[i], delivered: make(chan *host.Message, 1000)}
 				if err := r.play(); err != nil {
-					t.Errorf("seed %d (repeat it with FIRST_SEED=%[1]d SEEDS=1): %v", seed, err)
+					t.Errorf("seed %d (repeat: TIER=integration FIRST_SEED=%[1]d SEEDS=1): %v", seed, err)
 				}
 			}
 		})

@@ -88,7 +88,7 @@ func play(t *testing.T, count int, setUp func(*testing.T) *site) {
 			s.start()
 			for seed := first; seed < min(first+seedsPerSite, end); seed++ {
 				if err := newRun(s, seed, tally).play(); err != nil {
-					t.Fatalf("seed %d (repeat it with FIRST_SEED=%[1]d SEEDS=1): %v", seed, err)
+					t.Fatalf("seed %d (repeat: TIER=integration FIRST_SEED=%[1]d SEEDS=1): %v", seed, err)
 				}
 				tally["seeds"]++
 			}

@@ -107,7 +107,7 @@ func play(t *testing.T, first, count int, skip map[int]bool, disk mount) (runs [
 		onAll((*run).abandon)
 	}
 	if whole.err != nil {
-		t.Errorf("the full disk (repeat it with FIRST_SEED=%d SEEDS=%d): %v", first, count, whole.err)
+		t.Errorf("the full disk (repeat: TIER=integration FIRST_SEED=%d SEEDS=%d): %v", first, count, whole.err)
 	}
 	return runs, n.log.String()
 }
@@ -151,7 +151,7 @@ func playAll(t *testing.T, usual int, disk mount) {
 			t.Errorf("no node was killed at these stages of moving a log: %v", missed)
 		}
 		for _, event := range events {
-			if total[event] == 0 && count >= usual && tier.FirstSeed() == 1 {
+			if total[event] == 0 && !tier.Narrowed(usual) {
 				t.Errorf("no message was counted as %q", event)
 			}
 		}
@@ -167,7 +167,8 @@ func playAll(t *testing.T, usual int, disk mount) {
 					if *shrink && !t.Failed() {
 						r = shrunk(t, r, disk)
 					}
-					t.Errorf("seed %d (repeat it with FIRST_SEED=%d SEEDS=%d): %v", r.seed, first, len(runs), r.err)
+					t.Errorf("seed %d (repeat: TIER=integration FIRST_SEED=%d SEEDS=%d): %v",
+						r.seed, first, len(runs), r.err)
 				}
 				for event, n := range r.tally {
 					total[event] += n

@@ -65,10 +65,14 @@ func TestAJobOfACrashedRunGoesToAnotherWorker(t *testing.T) {
 func TestAForgottenClientReturns(t *testing.T) {
 	tier.Integration(t)
 	var forgotten atomic.Int64
-	for seed := range tier.EachSeed(6) {
+	const usualSeeds = 6
+	for seed := range tier.EachSeed(usualSeeds) {
 		synctest.Test(t, func(t *testing.T) {
 			leaveAndReturn(t, startSmallNode(t), seed, &forgotten)
 		})
+	}
+	if tier.Narrowed(usualSeeds) {
+		return
 	}
 	if forgotten.Load() == 0 {
 		t.Error("the node forgot no client")

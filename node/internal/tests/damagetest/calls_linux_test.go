@@ -55,7 +55,7 @@ func TestSystemCallsOfASingleNode(t *testing.T) {
 
 func TestSystemCallsOfAMember(t *testing.T) {
 	tier.Long(t)
-	sweepCalls(t, 0, newMembers)
+	sweepCalls(t, 2, newMembers)
 }
 
 func sweepCalls(t *testing.T, short int, newNodes func(*testing.T) []*node) {

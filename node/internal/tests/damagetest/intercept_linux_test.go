@@ -170,7 +170,7 @@ func intercept(t *testing.T, n *node, names []string, decide decider) {
 	testbed.Check(t, err)
 	args := []string{self, interceptArgument, socket, strings.Join(names, ",")}
 	if output, err := exec.Command(self, args[1:]...).CombinedOutput(); err != nil {
-		tier.Unsupported(t, "the sweep of system calls needs seccomp notifications, as in Linux 5.19: %v %s", err, output)
+		tier.Unsupported(t, "this sweep needs seccomp notifications, as in Linux 5.19: %v %s", err, output)
 	}
 	n.Args = append(args, n.Args...)
 }

@@ -83,7 +83,7 @@ func testSeed(t *testing.T, seed uint64) outcome {
 	s := drawStory(seed)
 	defer func() {
 		if t.Failed() || seedCount() == 1 {
-			t.Logf("run again with FIRST_SEED=%d SEEDS=1\n%v", seed, s)
+			t.Logf("repeat: TIER=integration FIRST_SEED=%d SEEDS=1\n%v", seed, s)
 		}
 	}()
 	// Virtual time stands still while a goroutine waits for a mutex, so one that is held across a blocked write hangs.
