@@ -45,7 +45,7 @@ func schedule(jobs []job, short bool) (batches []batch) {
 		slices.Reverse(by[waiting])
 		slices.Reverse(by[busy])
 		return []batch{
-			{{atOnce: 1, jobs: by[sensitive]}, {atOnce: 3, jobs: by[waiting]}},
+			{{atOnce: 1, jobs: by[sensitive]}, {atOnce: 1, jobs: by[waiting]}},
 			{{atOnce: 2, jobs: by[busy]}},
 		}
 	}
