@@ -12,6 +12,8 @@ import (
 	"github.com/tetratelabs/wazero"
 	"github.com/tetratelabs/wazero/api"
 	"github.com/tetratelabs/wazero/imports/wasi_snapshot_preview1"
+
+	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
 // cores holds the hyroute.wasm of each release. The files are committed so that a plain `go install` includes them;
@@ -22,7 +24,25 @@ var cores embed.FS
 
 const firstRelease = "0.1.0"
 
-// releases lists the archived versions in reverse name order, so that the newest is usually tried first.
+// releaseOfFormat maps the format version of a snapshot to the release that writes it.
+var releaseOfFormat = map[uint64]string{
+	7: "0.1.0", 10: "0.2.0", 11: "0.3.0", 12: "0.4.0", 14: "0.5.0", 15: "0.6.0", 16: "0.7.0",
+}
+
+// likelyWriters lists the releases that may have written a snapshot's journal. The snapshot's own comes first, because
+// each attempt compiles a core for seconds. A later release may have appended to the journal, so the others follow.
+func likelyWriters(state []byte) []string {
+	var format uint64
+	snapshot.Reader(state).Version(&format)
+	writer, known := releaseOfFormat[format]
+	if !known {
+		return releases()
+	}
+	others := slices.DeleteFunc(releases(), func(release string) bool { return release == writer })
+	return append([]string{writer}, others...)
+}
+
+// releases lists the archived versions in reverse name order, so that the newest is usually first.
 func releases() []string {
 	files, _ := cores.ReadDir("cores") // embedded, so it cannot fail
 	var versions []string

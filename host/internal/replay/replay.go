@@ -52,7 +52,7 @@ func Run(j Journal, restore func(snapshot []byte) (machine.Machine, error)) (Res
 		return Result{Core: core, Effects: effects}, nil
 	}
 	core.Close()
-	for _, release := range releases() {
+	for _, release := range likelyWriters(j.Snapshot) {
 		if result, err := j.migrate(release, restore); err == nil {
 			return result, nil
 		}

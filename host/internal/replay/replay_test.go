@@ -110,3 +110,13 @@ func TestJournalOfTheLastReleaseOutlivesAChangedCore(t *testing.T) {
 		t.Errorf("got %+v, %v", result, err)
 	}
 }
+
+func TestTheSnapshotsReleaseIsTriedFirst(t *testing.T) {
+	tier.Integration(t)
+	for _, release := range releases() {
+		order := likelyWriters(releasedJournal(t, release).Snapshot)
+		if order[0] != release || len(order) != len(releases()) {
+			t.Errorf("a journal of %s is tried on %v; see releaseOfFormat", release, order)
+		}
+	}
+}
