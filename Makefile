@@ -192,14 +192,13 @@ test-all: test ## run those and all integration tests
 	@$(MAKE) test-rest
 
 # The end-to-end cases need the processors at once but seldom, so only work without time limits runs beside them.
-# Of the other parts, the longest start first. The endurance test runs alone, because it starts many busy processes.
+# The parts with -j1 each fill two cores, so overlapping them would only make their tests time out.
 test-rest: export TIER = integration
 test-rest: needs-clients needs-filesystems needs-monitoring test-tools workerd bin/image/index.json
 	@status=0; \
 	$(MAKE) -k -j2 timed-e2e idle-integration-sequential idle-test-32bit || status=1; \
-	$(MAKE) -k -j2 MODE=durable timed-integration-concurrent timed-integration-web \
-	  $(addprefix timed-,package compat interop edge scenarios monitoring) || status=1; \
-	$(MAKE) timed-endurance && exit $$status
+	$(MAKE) -k -j2 MODE=durable $(addprefix timed-,package interop edge scenarios monitoring) || status=1; \
+	$(MAKE) -k -j1 $(addprefix timed-,integration-concurrent integration-web compat endurance) && exit $$status
 
 bin/logs/unit-%.json: bin/gotest $(go_sources) $(wildcard *.go) $(call sources,e2e scenarios wasm,-name '*.go')
 	@$(MAKE) unit-$* TIER=unit

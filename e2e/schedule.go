@@ -11,7 +11,7 @@ import (
 type demand int
 
 const (
-	sensitive demand = iota // it fails if it gets them late, so only waiting jobs run beside it
+	sensitive demand = iota // it fails if it gets them late, so it runs alone
 	busy                    // it can keep one of them busy, as a pair of browsers does
 	waiting                 // it needs little of them, unless it has a browser
 )
@@ -25,14 +25,11 @@ func (d demand) with(p pair) demand {
 	return d
 }
 
-// A pool starts its jobs in order, and runs so many at once.
-type pool struct {
+// A batch starts its jobs in order, and runs so many at once.
+type batch struct {
 	atOnce int
 	jobs   []job
 }
-
-// A batch is a set of pools that run side by side.
-type batch []pool
 
 // schedule arranges a short run by the jobs' demands. A full run takes one case after another.
 func schedule(jobs []job, short bool) (batches []batch) {
@@ -45,15 +42,16 @@ func schedule(jobs []job, short bool) (batches []batch) {
 		slices.Reverse(by[waiting])
 		slices.Reverse(by[busy])
 		return []batch{
-			{{atOnce: 1, jobs: by[sensitive]}, {atOnce: 1, jobs: by[waiting]}},
-			{{atOnce: 2, jobs: by[busy]}},
+			{atOnce: 1, jobs: by[sensitive]},
+			{atOnce: 4, jobs: by[waiting]},
+			{atOnce: 2, jobs: by[busy]},
 		}
 	}
 	for i, j := range jobs {
 		if i == 0 || j.name != jobs[i-1].name {
-			batches = append(batches, batch{{atOnce: max(j.atOnce, 1)}})
+			batches = append(batches, batch{atOnce: max(j.atOnce, 1)})
 		}
-		last := &batches[len(batches)-1][0]
+		last := &batches[len(batches)-1]
 		last.jobs = append(last.jobs, j)
 	}
 	return batches
@@ -64,21 +62,17 @@ func runBatches(batches []batch, run func(job) line) <-chan line {
 	lines := make(chan line)
 	go func() {
 		defer close(lines)
-		for _, pools := range batches {
-			var running sync.WaitGroup
-			for _, p := range pools {
-				running.Go(func() { p.each(func(j job) { lines <- run(j) }) })
-			}
-			running.Wait()
+		for _, b := range batches {
+			b.each(func(j job) { lines <- run(j) })
 		}
 	}()
 	return lines
 }
 
-func (p pool) each(run func(job)) {
-	slots := make(chan struct{}, p.atOnce)
+func (b batch) each(run func(job)) {
+	slots := make(chan struct{}, b.atOnce)
 	var running sync.WaitGroup
-	for _, j := range p.jobs {
+	for _, j := range b.jobs {
 		slots <- struct{}{}
 		running.Go(func() {
 			run(j)
