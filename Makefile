@@ -179,8 +179,12 @@ quick: build bin/gotest $(if $(RACE),needs-compiler)
 	@$(MAKE) -k -j2 timed-unit-concurrent timed-unit-sequential timed-unit-web
 
 unit-concurrent: bin/gotest $(if $(RACE),needs-compiler)
-	$(if $(RACE),CGO_ENABLED=1 GORACE=atexit_sleep_ms=0) \
-	  bin/gotest -log bin/logs/$@.json -- $(if $(RACE),-race) -timeout 60m -shuffle=on -p 4 $(concurrent)
+ifdef RACE
+	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 \
+	  bin/gotest -log bin/logs/$@.json -- -race -timeout 60m -shuffle=on -p 4 $(concurrent)
+else
+	bin/gotest -log bin/logs/$@.json -reuse "$(concurrent)" -- -timeout 60m -shuffle=on -p 4
+endif
 
 unit-sequential: bin/gotest
 	bin/gotest -log bin/logs/$@.json -- -shuffle=on $(sequential)

@@ -2,7 +2,7 @@
 // ran. With -skipped-in it runs just the integration tests that the log of a unit run shows as skipped, so that the two
 // runs together play each test once.
 //
-//	gotest -log FILE [-skipped-in FILE] -- [arguments of go test]
+//	gotest -log FILE [-skipped-in FILE | -reuse PACKAGES] -- [arguments of go test]
 package main
 
 import (
@@ -13,6 +13,7 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -26,14 +27,15 @@ const packagesAtOnce = 3
 func main() {
 	logFile := flag.String("log", "bin/logs/go.json", "where to write the events")
 	unitLog := flag.String("skipped-in", "", "the log of a unit run")
+	reused := flag.String("reuse", "", "import paths to test, whose binaries are kept in bin/tests for the next run")
 	flag.Parse()
-	if err := run(*logFile, *unitLog, flag.Args()); err != nil {
+	if err := run(*logFile, *unitLog, flag.Args(), strings.Fields(*reused)...); err != nil {
 		fmt.Fprintln(os.Stderr, "FAILED:", err)
 		os.Exit(1)
 	}
 }
 
-func run(logFile, unitLog string, args []string) error {
+func run(logFile, unitLog string, args []string, reused ...string) error {
 	if err := os.MkdirAll(filepath.Dir(logFile), 0o777); err != nil {
 		return err
 	}
@@ -44,10 +46,13 @@ func run(logFile, unitLog string, args []string) error {
 	defer log.Close()
 	r := newReport(os.Stdout, log)
 	r.verbose = slices.Contains(args, "-v")
-	if unitLog == "" {
-		err = goTest(r, args)
-	} else {
+	switch {
+	case unitLog != "":
 		err = runSkipped(r, unitLog, args)
+	case len(reused) > 0:
+		err = runReusing(r, reused, args)
+	default:
+		err = goTest(r, args)
 	}
 	return errors.Join(r.conclude(), err, os.Rename(log.Name(), logFile))
 }
@@ -66,6 +71,25 @@ func goTest(r *report, args []string, env ...string) error {
 	err = r.read(events)
 	events.Close()
 	return errors.Join(err, command.Wait())
+}
+
+// runReusing saves linking, which takes as long as the unit tests. Packages of the same name need different folders.
+func runReusing(r *report, packages, args []string) error {
+	byFolder := map[int][]string{}
+	seen := map[string]int{}
+	for _, name := range packages {
+		folder := seen[path.Base(name)]
+		seen[path.Base(name)]++
+		byFolder[folder] = append(byFolder[folder], name)
+	}
+	errs := make([]error, len(byFolder))
+	var running sync.WaitGroup
+	for folder, names := range byFolder {
+		output := []string{"-ldflags=-s", "-o", fmt.Sprintf("bin/tests/%d/", folder)}
+		running.Go(func() { errs[folder] = goTest(r, slices.Concat(output, args, names)) })
+	}
+	running.Wait()
+	return errors.Join(errs...)
 }
 
 func runSkipped(r *report, unitLog string, args []string) error {
