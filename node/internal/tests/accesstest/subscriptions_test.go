@@ -78,7 +78,8 @@ func TestSubscriptionsNeedTheManagePermission(t *testing.T) {
 	tier.Integration(t)
 	s, tally := newSite(t, 1), map[string]int{}
 	s.start()
-	for seed := tier.FirstSeed(); seed < tier.FirstSeed()+seedCount(24, 4); seed++ {
+	const usualSeeds, divisor = 24, 4
+	for seed := tier.FirstSeed(); seed < tier.FirstSeed()+seedCount(usualSeeds, divisor); seed++ {
 		r := newOperatorRun(t, s, seed, tally)
 		for range stepsPerSeed {
 			u, protocol := pick(r.generator, r.users[1:]...), pick(r.generator, testclient.Protocols...)
@@ -96,7 +97,11 @@ func TestSubscriptionsNeedTheManagePermission(t *testing.T) {
 		}
 		r.finish()
 	}
-	if t.Log(tally); tally["purgeSubscription"] == 0 || tally["deleteSubscription"] == 0 {
+	t.Log(tally)
+	if tier.Narrowed(usualSeeds * divisor) {
+		return
+	}
+	if tally["purgeSubscription"] == 0 || tally["deleteSubscription"] == 0 {
 		t.Error("no seed changed a subscription")
 	}
 }
