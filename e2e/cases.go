@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/scenarios/history"
 )
 
@@ -183,18 +184,15 @@ func (st *stage) bothWays(ctx context.Context, meanwhile func(ctx context.Contex
 // streams is bothWays with a plan, whose address is that of the other end, and with how long it may take beyond the time
 // that its messages take to be sent.
 func (st *stage) streams(ctx context.Context, p plan, patience time.Duration, meanwhile func(ctx context.Context, passed func(part float64) error) error) error {
-	nominal := time.Duration(p.Count) * time.Second / time.Duration(p.Rate)
-	ctx, stop := context.WithTimeout(ctx, nominal+patience)
-	defer stop()
 	st.wants.sent += 2 * p.Count
 	if st.a == nil {
-		if err := st.enter(ctx, nil); err != nil {
-			return err
-		}
-		if err := st.connect(ctx); err != nil {
+		if err := st.startEnds(ctx); err != nil {
 			return err
 		}
 	}
+	nominal := time.Duration(p.Count) * time.Second / time.Duration(p.Rate)
+	ctx, stop := context.WithTimeout(ctx, nominal+patience)
+	defer stop()
 	passed := func(part float64) error {
 		_, err := st.a.news.wait(ctx, eventPosted, func(e event) bool { return e.Count >= int(part*float64(p.Count)) })
 		return err
@@ -219,16 +217,23 @@ func (st *stage) bothStream(ctx context.Context, p plan) error {
 	)
 }
 
-// begin starts both ends, and has them send until both prefer the direct path.
-func (st *stage) begin(ctx context.Context) error {
-	ctx, stop := context.WithTimeout(ctx, patience)
+// startEnds starts and connects both ends. It has a limit of its own, because browsers start slowly on a busy machine.
+func (st *stage) startEnds(ctx context.Context) error {
+	ctx, stop := context.WithTimeout(ctx, timeouts.Long)
 	defer stop()
 	if err := st.enter(ctx, nil); err != nil {
 		return err
 	}
-	if err := st.connect(ctx); err != nil {
+	return st.connect(ctx)
+}
+
+// begin starts both ends, and has them send until both prefer the direct path.
+func (st *stage) begin(ctx context.Context) error {
+	if err := st.startEnds(ctx); err != nil {
 		return err
 	}
+	ctx, stop := context.WithTimeout(ctx, patience)
+	defer stop()
 	return st.untilDirect(ctx)
 }
 
