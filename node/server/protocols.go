@@ -11,6 +11,7 @@ import (
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/drops"
+	"github.com/hyroute/hyroute/node/internal/feed"
 	"github.com/hyroute/hyroute/node/internal/logouts"
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp"
 	"github.com/hyroute/hyroute/node/internal/wallclock"
@@ -41,6 +42,7 @@ type Services struct {
 
 	native  *native.Service // nil until it is created
 	node    *node.Node      // nil until it is created
+	windows *feed.Connections
 	logouts *logouts.Table
 	clock   *wallclock.Clock
 	events  *eventSources   // nil if the node publishes no events

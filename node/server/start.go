@@ -20,6 +20,7 @@ import (
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/drops"
 	"github.com/hyroute/hyroute/node/internal/cluster"
+	"github.com/hyroute/hyroute/node/internal/feed"
 	"github.com/hyroute/hyroute/node/internal/workers"
 	"github.com/hyroute/hyroute/node/native"
 	"github.com/hyroute/hyroute/node/turn"
@@ -177,6 +178,7 @@ func (s *Server) createServices(ctx context.Context, settings *settings) (err er
 	}
 	logger := s.config.Logger
 	s.services = Services{Budget: s.services.Budget, Drops: drops.New(logger), Logger: logger}
+	s.services.windows = &feed.Connections{}
 	s.watchClock(ctx)
 	if s.services.rooms, err = newNodeRooms(&s.config, settings); err != nil {
 		return err

@@ -4,13 +4,11 @@
 // HTTP API, which use a room without joining it.
 //
 // A Service holds the rooms. A room encodes each batch of messages or event once, as an entry, and queues it in the
-// feed of each recipient. The feeder sends the feeds as packets, each in the member's session or by its socketPath. The
-// gate checks identities and permissions.
+// memberFeed of each recipient, from which package feed sends it. The gate checks identities and permissions.
 //
 // In a cluster, rooms are hashed into partitions. Each node's Cluster runs a Service, and the coordinator on the queue
 // owner assigns the partitions to those services (docs/internals/room-partitions.md).
 //
-// Service.mu guards all rooms, members, feeds, entries and partitions of a service. Cluster.control and feeder.posting
-// are taken before it; feeder.mu and coordinator.mu may be taken while it is held. The logService has its own lock, and
-// does not use Service.mu.
+// Service.mu guards all rooms, members, feeds, entries and partitions of a service. Cluster.control is taken before it,
+// and coordinator.mu may be taken while it is held. The logService has its own lock, and does not use Service.mu.
 package rooms

@@ -10,12 +10,12 @@ import (
 	"github.com/hyroute/hyroute/internal/feedwire"
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/node/internal/feed"
 )
 
 // ageKey makes the receiver's key as old as it may get.
 func (m *feedModel) ageKey() {
-	m.receiver.feed.key.created = time.Now().Add(-keyLifetime)
-	m.receiver.feed.reviewKey(time.Now())
+	m.receiver.feed.reviewKey(time.Now().Add(feed.KeyLifetime))
 }
 
 // takeKey does what a client does with a further welcome.
@@ -43,16 +43,16 @@ func TestANewKeyTakesTheSessionAndRepeatsNothing(t *testing.T) {
 			m.publish(10)
 			m.round()
 			for _, p := range m.session {
-				if m.written[p.index] {
-					t.Fatalf("the packet %d takes both paths", p.index)
+				if m.written[p.Index] {
+					t.Fatalf("the packet %d takes both paths", p.Index)
 				}
-				if p.member == m.receiver {
+				if p.Feed() == m.receiver.feed.Feed {
 					inSession++
 				}
 			}
 			m.readSocket()
 			for len(m.session) > 0 {
-				m.readSession(overSession)
+				m.readSession(feed.OverSession)
 			}
 		}
 		if m.received != 20 || len(m.replacedFeeds) != 1 || inSession != 1 {
@@ -69,21 +69,23 @@ func TestANewKeyTakesTheSessionAndRepeatsNothing(t *testing.T) {
 func TestTheMemberListIsNeverCompletedAfterANewKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFeedModel(t)
-		room, feed := m.receiver.room, &m.receiver.feed
+		room := m.receiver.room
 		m.receiver.listComplete = false
 		m.ageKey()
 		room.completeList(m.receiver)
 		m.ageKey()
-		if feed.key.due {
+		m.round()
+		if len(m.session) > 0 {
 			t.Fatal("a new key is due before the list has left")
 		}
-		m.round()
+		m.receiver.feed.Reach(m.receiver.feed.Index())
 		m.ageKey()
-		if !feed.key.due {
+		m.round()
+		if len(m.session) == 0 {
 			t.Fatal("no new key is due after the list has left")
 		}
 		room.recovery.finish() // as when a member from before a restart returns late
-		if !feed.hasSentList() {
+		if !m.receiver.feed.hasSentList() {
 			t.Error("the end of a recovery completes the list again")
 		}
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/internal/fanout"
+	"github.com/hyroute/hyroute/node/internal/feed"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -38,7 +39,7 @@ type feedModel struct {
 	sender, receiver *member
 	socket           *modelSocket
 	gauge            pacing.Gauge
-	session          []*packet
+	session          []*feed.Packet
 	cipher           *feedwire.Cipher
 	feedNumber       uint64
 	replacedFeeds    []uint64        // the numbers that the feed had with its earlier keys
@@ -52,16 +53,17 @@ type feedModel struct {
 
 func newFeedModel(t *testing.T) *feedModel {
 	m := &feedModel{t: t, socket: &modelSocket{}, next: 1, written: map[uint64]bool{}}
-	m.sender, m.receiver = newPair()
-	m.service = m.sender.room.service
 	hub, err := fanout.New(m, nil)
 	testbed.Check(t, err)
-	m.service.options.Feeds = hub
-	m.receiver.feed.connection = newConnection(hub, m.receiver.runtime)
-	m.receiver.feed.socket.open(&m.receiver.feed, feedwire.Encrypted)
-	m.cipher, err = feedwire.NewCipher(m.receiver.feed.socket.stream.Key)
+	r := newBareRoom(hub)
+	m.service = r.service
+	m.sender, _ = addWelcomed(r, "")
+	receiver, welcome := addWelcomed(r, feedwire.Encrypted)
+	m.receiver = receiver
+	records, err := roomwire.ReadRecords(welcome.AppendTo(nil))
 	testbed.Check(t, err)
-	m.feedNumber = m.receiver.feed.socket.stream.Number
+	m.takeKey(records[0].Event)
+	m.replacedFeeds = nil
 	m.receiver.listComplete = true
 	return m
 }
@@ -82,16 +84,16 @@ func (m *feedModel) publish(size int) {
 }
 
 func (m *feedModel) round() {
-	m.service.feeder.settle()
-	due := m.service.feeder.collect()
-	m.session = append(m.session, due.session...)
-	for _, p := range due.socket {
+	m.service.feeder.Settle()
+	due := m.service.feeder.Collect()
+	m.session = append(m.session, due.Session...)
+	for _, p := range due.Socket {
 		if m.written[p.Index] {
 			m.t.Fatalf("the nonce %d is used twice", p.Index)
 		}
 		m.written[p.Index] = true
 	}
-	m.service.options.Feeds.Send(due.socket)
+	m.service.options.Feeds.Send(due.Socket)
 }
 
 // apply does what a client does with a packet, and reports whether it was the next one.
@@ -124,7 +126,7 @@ func (m *feedModel) readSocket() {
 		return
 	}
 	testbed.Check(m.t, err)
-	if len(data) > maxSocketPacket {
+	if len(data) > pacing.LongestMessage {
 		m.t.Fatalf("a packet on the socket has %d bytes", len(data))
 	}
 	records, err := roomwire.ReadRecords(data)
@@ -148,26 +150,26 @@ func (m *feedModel) report() {
 }
 
 // readSession takes the oldest packet of one lane. Lanes pass each other.
-func (m *feedModel) readSession(lane path) {
-	i := slices.IndexFunc(m.session, func(p *packet) bool { return p.path == lane })
+func (m *feedModel) readSession(lane feed.Path) {
+	i := slices.IndexFunc(m.session, func(p *feed.Packet) bool { return p.Path == lane })
 	if i < 0 {
 		return
 	}
 	p := m.session[i]
 	m.session = slices.Delete(m.session, i, i+1)
-	if p.member == m.receiver {
-		feed, err := roomwire.ReadFeed(p.encode())
+	if p.Feed() == m.receiver.feed.Feed {
+		feed, err := roomwire.ReadFeed(p.AppendTo(roomwire.StartFeed(1, p.Index)))
 		testbed.Check(m.t, err)
 		if feed.Index > m.next {
 			m.t.Fatalf("the session skips from the packet %d to %d", m.next, feed.Index)
 		}
 		m.apply(feed.Index, feed.Records)
 	}
-	m.service.feeder.finish(p, nil)
+	p.Finish(nil)
 }
 
 func (m *feedModel) step(random *rand.Rand) {
-	feed := &m.receiver.feed
+	f := &m.receiver.feed
 	switch n := random.IntN(1000); {
 	case n < 200:
 		m.publish([]int{10, 10, 10, 10, 2000, 50_000}[random.IntN(6)])
@@ -178,9 +180,9 @@ func (m *feedModel) step(random *rand.Rand) {
 	case n < 750:
 		m.readSocket()
 	case n < 915:
-		m.readSession(overSession + path(n%2))
+		m.readSession(feed.OverSession + feed.Path(n%2))
 	case n < 925:
-		feed.catchUp()
+		f.CatchUp()
 	case n < 930:
 		rate := pacing.SlowestRate << random.IntN(10)
 		m.gauge.Store(pacing.Progress{Rate: rate, Limit: rate / 2})
@@ -189,39 +191,47 @@ func (m *feedModel) step(random *rand.Rand) {
 	case n < 953:
 		m.ageKey()
 	case n < 965:
-		feed.socket.review()
+		m.awaitReview()
 	case n < 970:
 		m.socket.refuses = true
 	case n < 985:
 		m.socket.refuses = false
-		feed.socket.follow(feedwire.Encrypted)
+		f.Resume()
+		f.Follow(feedwire.Encrypted)
 	case n < 988: // a reconnect, of which the service hears only later
 		m.socket = &modelSocket{}
 		m.unreported = nil
 	case n < 991: // a loss of which nobody is told
 		m.socket.envelopes = nil
+	case n < 992:
+		f.Pause()
 	case n < 994:
-		feed.socket.follow("")
+		f.Follow("")
 	case n < 997:
-		feed.socket.hurry()
+		f.Hurry()
 	default:
-		feed.probe()
+		f.probe()
 	}
 }
 
 func (m *feedModel) drain() {
+	m.receiver.feed.Resume()
 	for i := 0; i < 10_000 && (!m.receiver.feed.idle() || len(m.session) > 0); i++ {
 		m.round()
 		m.readSocket()
-		m.readSession(overBulkLane)
-		m.readSession(overSession)
+		m.readSession(feed.OverBulkLane)
+		m.readSession(feed.OverSession)
 		m.report()
-		m.receiver.feed.socket.review()
-		// The service's timers take its lock, so the model holds that whenever time does not pass.
-		m.service.mu.Unlock()
-		time.Sleep(reviewInterval)
-		m.service.mu.Lock()
+		m.awaitReview()
 	}
+}
+
+// awaitReview lets time pass. The service's timers take its lock, so the model holds that at all other times.
+func (m *feedModel) awaitReview() {
+	m.service.mu.Unlock()
+	time.Sleep(time.Second)
+	synctest.Wait()
+	m.service.mu.Lock()
 }
 
 func TestFeedDeliversOnceAndInOrderWhateverTheSocketLoses(t *testing.T) {
@@ -243,7 +253,7 @@ func TestFeedDeliversOnceAndInOrderWhateverTheSocketLoses(t *testing.T) {
 			if m.received != sent || !m.receiver.feed.idle() || used != 0 {
 				t.Fatalf("seed %d: %d of %d batches arrived, and %d bytes are charged", seed, m.received, sent, used)
 			}
-			if left := m.receiver.feed.connection.bytesInFlight; left != 0 {
+			if left := m.receiver.feed.Connection().BytesInFlight(); left != 0 {
 				t.Fatalf("seed %d: the shared window still counts %d bytes", seed, left)
 			}
 			bySocket += m.bySocket

@@ -7,34 +7,57 @@ import (
 
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/budget"
+	"github.com/hyroute/hyroute/node/internal/fanout"
+	"github.com/hyroute/hyroute/node/internal/feed"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
 // newPair returns two members of a room whose packets the test takes itself.
 func newPair() (sender, receiver *member) {
-	s := &Service{options: Options{Budget: budget.New(0)}}
+	r := newBareRoom(nil)
+	sender, _ = addWelcomed(r, "")
+	receiver, _ = addWelcomed(r, "")
+	return sender, receiver
+}
+
+func newBareRoom(hub *fanout.Hub) *room {
+	s := &Service{options: Options{Budget: budget.New(0), Feeds: hub}}
 	s.feeder = newFeeder(s, nil, address.Address{})
 	r := &room{service: s, partition: newPartition(afterRestart)}
 	r.recovery.room = r
-	for number := range uint64(2) {
-		m := &member{room: r, number: number + 1, lazy: true}
-		m.feed = feed{member: m, connection: newConnection(nil, m.runtime), index: 1}
-		m.feed.socket.open(&m.feed, "")
-		r.members = append(r.members, m)
+	return r
+}
+
+// addWelcomed adds a member, and acknowledges its first packet.
+func addWelcomed(r *room, socketMode string) (m *member, welcome *feed.Packet) {
+	m = &member{room: r, number: uint64(len(r.members) + 1), lazy: true, review: &reviewState{}}
+	r.members = append(r.members, m)
+	m.feed.open(m, socketMode)
+	welcome = nextPacket(m)
+	welcome.Finish(nil)
+	r.service.feeder.Settle()
+	return m, welcome
+}
+
+// nextPacket collects a round, and returns the member's packet for the session, or nil.
+func nextPacket(m *member) *feed.Packet {
+	for _, p := range m.room.service.feeder.Collect().Session {
+		if p.Feed() == m.feed.Feed {
+			return p
+		}
 	}
-	return r.members[0], r.members[1]
+	return nil
 }
 
 // broadcast returns the receiver's next packet, after the sender's next batch.
-func broadcast(t *testing.T, sender, receiver *member, size int) *packet {
+func broadcast(t *testing.T, sender, receiver *member, size int) *feed.Packet {
 	t.Helper()
 	sender.sent.recent++
 	batch := roomwire.Batch{Seq: sender.sent.last + 1, View: receiver.number, Body: make([]byte, size)}
 	if err := sender.room.publish(sender, &batch); err != nil {
 		t.Fatal(err)
 	}
-	p, _ := receiver.feed.next()
-	return p
+	return nextPacket(receiver)
 }
 
 func TestPacketsAreLazyUntilSomebodyMayWait(t *testing.T) {
@@ -49,8 +72,8 @@ func TestPacketsAreLazyUntilSomebodyMayWait(t *testing.T) {
 	} {
 		sender, receiver := newPair()
 		c.prepare(sender)
-		for i := range c.lazy + maxInFlight {
-			if p := broadcast(t, sender, receiver, c.size); p == nil || p.lazy != (i < c.lazy) {
+		for i := range c.lazy + feed.MaxInFlight {
+			if p := broadcast(t, sender, receiver, c.size); p == nil || p.Lazy != (i < c.lazy) {
 				t.Fatalf("%s: packet %d is %+v, and the first %d should be lazy", name, i, p, c.lazy)
 			}
 		}
@@ -67,13 +90,15 @@ func TestProgressWaitsForAPacketOrATimer(t *testing.T) {
 			sender.lazy = lazy
 			service := sender.room.service
 			service.locked(func() {
-				if receiver.feed.acknowledged(broadcast(t, sender, receiver, 10)); sender.feed.waiting() == lazy {
+				broadcast(t, sender, receiver, 10).Finish(nil)
+				service.feeder.Settle()
+				if sender.feed.Waiting() == lazy {
 					t.Errorf("lazy %v: due at once is %v", lazy, lazy)
 				}
 			})
 			time.Sleep(reportDelay)
 			synctest.Wait()
-			if p, _ := sender.feed.next(); p == nil || sender.sent.changed {
+			if p := nextPacket(sender); p == nil || sender.sent.changed {
 				t.Errorf("lazy %v: the progress was not reported", lazy)
 			}
 		})

@@ -51,6 +51,6 @@ func (s *Service) joinForwarded(forwarded *call) error {
 	}
 	q.Proof = forwarded.Ticket
 	err := auth.ErrDraining
-	s.feeder.serve(func() { _, err = s.serve(forwarded.Member, &q) })
+	s.feeder.Serve(func() { _, err = s.serve(forwarded.Member, &q) })
 	return err
 }

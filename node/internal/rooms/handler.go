@@ -60,10 +60,10 @@ func (s *Service) handleRequest(m *host.Message) (provenJoin *host.Message) {
 	return s.gate.proofs.release(q.ID, m.From)
 }
 
-// withFeeder runs serve through feeder.serve. The outcome is auth.ErrDraining if the service is closed.
+// withFeeder runs serve through feeder.Serve. The outcome is auth.ErrDraining if the service is closed.
 func (s *Service) withFeeder(from string, serve func() (roomwire.Answer, error)) outcome {
 	o := outcome{err: auth.ErrDraining}
-	s.feeder.serve(func() {
+	s.feeder.Serve(func() {
 		o.answer, o.err = serve()
 		o.stays = s.members[from] != nil
 	})

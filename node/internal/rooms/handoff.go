@@ -109,7 +109,7 @@ func (s mover) handOver(wanted partitionSet) map[int]handoff {
 		}
 		for _, m := range s.members {
 			if m.room.partition.frozen {
-				m.feed.socket.hurry()
+				m.feed.Hurry()
 			}
 		}
 	})
@@ -164,7 +164,7 @@ func (s mover) dropPartition(index int, p *partition) handoff {
 		}
 		h.Rooms[name] = r.handoff()
 		for _, m := range r.members {
-			m.feed.socket.fallBack() // the notice must not follow a lost packet
+			m.feed.FallBack() // the notice must not follow a lost packet
 			s.forget(m)
 			m.release()
 			m.feed.end(roomwire.Event{Type: roomwire.Moved})

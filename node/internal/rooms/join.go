@@ -87,13 +87,13 @@ func (s joiner) admit(m *member, q *roomwire.Request, opensLog bool) error {
 	}
 	m.user = login.User().ID()
 	m.terms = admitted.terms
-	connection := s.connectionOf(m.runtime)
+	m.review = s.reviewOf(m.runtime)
 	s.rooms[q.Room], s.members[m.id], s.byRuntime[url] = r, m, append(s.byRuntime[url], m)
 	r.partition.count(m, 1)
-	r.add(m, q, connection)
+	r.add(m, q)
 	m.report(true)
 	m.timeout.start(m, time.Duration(min(q.Timeout, roomwire.MaxTimeout.Milliseconds()))*time.Millisecond)
-	connected := connection.refresh()
+	connected := m.feed.Connection().Refresh()
 	if !connected { // the socket has ended before the join was served
 		m.beginAbsence()
 	}
@@ -112,13 +112,13 @@ func (s joiner) admit(m *member, q *roomwire.Request, opensLog bool) error {
 	return nil
 }
 
-// connectionOf returns what a new feed shares with the runtime's other feeds.
-func (s joiner) connectionOf(runtime address.Address) *connection {
+// reviewOf returns what a new member shares with the runtime's other members.
+func (s joiner) reviewOf(runtime address.Address) *reviewState {
 	others := s.byRuntime[runtime.String()]
 	if len(others) == 0 {
-		return newConnection(s.options.Feeds, runtime)
+		return &reviewState{}
 	}
-	return others[0].feed.connection
+	return others[0].review
 }
 
 // sharesSecret reports whether the room is empty, or has a member whose secret has this check value.

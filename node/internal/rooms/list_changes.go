@@ -41,7 +41,7 @@ func (r *room) sendChanges() {
 	for _, m := range r.members {
 		if m.feed.holding {
 			m.feed.holding = false
-			m.feed.schedule()
+			m.feed.Schedule()
 		}
 	}
 }

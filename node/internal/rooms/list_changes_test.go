@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
+	"github.com/hyroute/hyroute/node/internal/feed"
 )
 
 // newCrowd returns a room that is large enough to batch the changes of its list.
@@ -13,10 +14,7 @@ func newCrowd() *room {
 	first, _ := newPair()
 	r := first.room
 	for len(r.members) <= roomwire.MaxDirectLimit {
-		m := &member{room: r, number: uint64(len(r.members) + 1)}
-		m.feed = feed{member: m, connection: newConnection(nil, m.runtime), index: 1}
-		m.feed.socket.open(&m.feed, "")
-		r.members = append(r.members, m)
+		addWelcomed(r, "")
 	}
 	return r
 }
@@ -26,10 +24,10 @@ func TestChangesOfALargeListShareAPacket(t *testing.T) {
 		r := newCrowd()
 		expect := func(packets, records int) {
 			t.Helper()
-			var due outgoing
-			r.service.locked(func() { due = r.service.feeder.collect() })
-			if len(due.session) != packets || packets > 0 && len(due.session[0].records) != records {
-				t.Fatalf("got %d packets, want %d with %d records", len(due.session), packets, records)
+			var due feed.Round
+			r.service.locked(func() { due = r.service.feeder.Collect() })
+			if len(due.Session) != packets || packets > 0 && len(due.Session[0].Records) != records {
+				t.Fatalf("got %d packets, want %d with %d records", len(due.Session), packets, records)
 			}
 		}
 		// A change after a quiet time waits for nothing.

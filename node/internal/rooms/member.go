@@ -32,7 +32,8 @@ type member struct {
 	state    json.RawMessage
 	record   []byte // the encoded Present event that describes it to other members
 
-	feed         feed
+	feed         memberFeed
+	review       *reviewState // shared with the runtime's other members
 	early        earlyFeed
 	sent         sentBatches
 	listComplete bool // the Complete event is queued or sent

@@ -32,9 +32,9 @@ func (m *member) disconnected() {
 func (m *member) reconnected() {
 	m.heard = time.Now()
 	m.doubted = true
-	m.feed.connection.review.wake()
+	m.review.wake()
 	if m.absence != nil {
-		m.feed.catchUp()
+		m.feed.CatchUp()
 	}
 }
 
@@ -44,7 +44,7 @@ func (m *member) probeIfSilent(now time.Time) {
 	if m.quiet && !m.doubted {
 		limit = quietProbeAfter
 	}
-	if now.Sub(m.heard) > limit && len(m.feed.inFlight) == 0 {
+	if now.Sub(m.heard) > limit && len(m.feed.InFlight()) == 0 {
 		m.heard = now
 		m.doubted = false
 		m.feed.probe()
@@ -55,8 +55,8 @@ func (m *member) probeIfSilent(now time.Time) {
 func (m *member) synced(socketMode string) {
 	m.heard = time.Now()
 	m.doubted = false
-	m.feed.socket.follow(socketMode)
-	connected := m.feed.connection.refresh()
+	m.feed.Follow(socketMode)
+	connected := m.feed.Connection().Refresh()
 	if connected { // otherwise the request is older than the disconnect
 		m.endAbsence()
 	}
@@ -72,16 +72,16 @@ func (m *member) beginAbsence() {
 // last progress, because both may be waiting behind a backlog, and never from before Service.graceStart. since is the
 // time of the disconnect.
 func (m *member) awaitReturn(since, start time.Time) {
-	s, c := m.room.service, m.feed.connection
+	s, c := m.room.service, m.feed.Connection()
 	grace := max(s.options.Grace, m.timeout.lease)
-	end := start.Add(c.progress().Grace(grace))
+	end := start.Add(c.Progress().Grace(grace))
 	var timer *time.Timer
 	timer = s.after(time.Until(end), func() {
 		if m.absence != timer {
 			return
 		}
-		connected := c.refresh()
-		progress := c.progress() // the new socket may be on a longer link
+		connected := c.Refresh()
+		progress := c.Progress() // the new socket may be on a longer link
 		if connected {
 			start = later(start, progress.MovedAt)
 		}

@@ -133,10 +133,11 @@ func TestAQuietMemberIsProbedSoonOnlyForAReason(t *testing.T) {
 		b.quiet = true
 		c.prepare(s, b)
 		b.probeIfSilent(b.heard.Add(c.after))
-		early := b.feed.probing
+		early := nextPacket(b) != nil
 		b.probeIfSilent(b.heard.Add(c.after + time.Second))
-		if early || !b.feed.probing {
-			t.Errorf("%s: probed before %v: %v; after: %v", name, c.after, early, b.feed.probing)
+		late := nextPacket(b) != nil
+		if early || !late {
+			t.Errorf("%s: probed before %v: %v; after: %v", name, c.after, early, late)
 		}
 	}
 }

@@ -28,14 +28,13 @@ func (s *Service) review() {
 	for _, members := range s.byRuntime {
 		basis := s.gate.basisOf(members[0].runtime)
 		restricted := s.gate.auth.RestrictsMessaging() // terms then depend on the logins of other members
-		state := &members[0].feed.connection.review
+		state := members[0].review
 		if !restricted && basis == state.basis && now.Before(state.idleUntil) {
 			continue
 		}
 		*state = reviewState{basis: basis, idleUntil: now.Add(idleReviewInterval)}
 		for _, m := range members {
 			m.sent.recent = 0
-			m.feed.socket.review()
 			m.feed.reviewKey(now)
 			m.probeIfSilent(now)
 			terms, revoked := s.gate.review(m, basis)
@@ -56,6 +55,6 @@ func (s *Service) review() {
 
 // staysIdleUntil reports whether reviews have no work for the member before that time, unless there is traffic.
 func (m *member) staysIdleUntil(end time.Time) bool {
-	keyLasts := end.Sub(m.feed.key.created) < keyLifetime
-	return m.quiet && !m.doubted && len(m.feed.inFlight) == 0 && keyLasts && end.Sub(m.heard) < quietProbeAfter
+	keyLasts := !m.feed.KeyExpires(end)
+	return m.quiet && !m.doubted && len(m.feed.InFlight()) == 0 && keyLasts && end.Sub(m.heard) < quietProbeAfter
 }

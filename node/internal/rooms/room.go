@@ -43,7 +43,7 @@ func (r *room) find(number uint64) (index int, found bool) {
 	return slices.BinarySearchFunc(r.members, number, func(m *member, n uint64) int { return cmp.Compare(m.number, n) })
 }
 
-func (r *room) add(m *member, q *roomwire.Request, connection *connection) {
+func (r *room) add(m *member, q *roomwire.Request) {
 	resumed := r.recovery.admit(m.id, q)
 	m.number = q.Number
 	if !resumed {
@@ -52,9 +52,8 @@ func (r *room) add(m *member, q *roomwire.Request, connection *connection) {
 	}
 	r.highest = max(r.highest, m.number)
 	m.describe(q.State)
-	m.feed = feed{member: m, connection: connection, roster: slices.Clone(r.members)}
-	m.feed.key.created = time.Now()
-	m.feed.socket.open(&m.feed, q.Socket)
+	m.feed.roster = slices.Clone(r.members)
+	m.feed.open(m, q.Socket)
 	index, _ := r.find(m.number)
 	r.members = slices.Insert(r.members, index, m)
 	if resumed {
@@ -63,7 +62,6 @@ func (r *room) add(m *member, q *roomwire.Request, connection *connection) {
 	if !r.recovery.active() {
 		r.completeList(m)
 	}
-	m.feed.schedule()
 
 	// A broadcast goes only to the members that its sender knows, so the new member is told Ready once the others have
 	// acknowledged its announcement, or after announceTimeout. Ready's own way to the member counts towards that.
@@ -85,7 +83,7 @@ func (r *room) tellReady(m *member) {
 }
 
 // completeList tells a member that it has the whole member list. It does so only once, although a room can begin to
-// recover hours after the join: see feed.hasSentList.
+// recover hours after the join: see memberFeed.hasSentList.
 func (r *room) completeList(m *member) {
 	if !m.listComplete {
 		m.listComplete = true

@@ -15,6 +15,7 @@ import (
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/fanout"
+	"github.com/hyroute/hyroute/node/internal/feed"
 	"github.com/hyroute/hyroute/node/internal/lag"
 	"github.com/hyroute/hyroute/node/internal/sessioncost"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -43,6 +44,8 @@ type Options struct {
 	Observer Observer // may be nil
 	// Feeds writes to the members' sockets. If it is nil, all packets go through sessions.
 	Feeds *fanout.Hub
+	// Connections has the windows that these feeds share with those of other services. It may be nil.
+	Connections *feed.Connections
 	// Recheck tells a runtime that the service has dropped some of its state.
 	Recheck func(runtime address.Address)
 	// WatchConnections reports the sockets that open and end. changed must not block.
@@ -127,7 +130,7 @@ func newService(runtime *host.Runtime, at string, o Options) (*Service, error) {
 		unwatch()
 		s.release()
 	})
-	s.tasks.Go(func() { s.feeder.run(ctx) })
+	s.tasks.Go(func() { s.feeder.Run(ctx) })
 	s.tasks.Go(func() {
 		for ticks := time.Tick(reviewInterval); ctx.Err() == nil; {
 			select {
@@ -214,7 +217,7 @@ func (s *Service) serve(from string, q *roomwire.Request) (answer roomwire.Answe
 		answer = m.timeout.renew(m)
 		if other := s.members[q.ID]; other != nil && other.room == m.room {
 			other.doubted = true
-			other.feed.connection.review.wake()
+			other.review.wake()
 		}
 		if q.State != nil {
 			if _, err = s.gate.allow(m, 1, len(q.State)); err == nil {
@@ -256,7 +259,7 @@ func (s *Service) removeOther(m *member, q *roomwire.Request) error {
 func (s *Service) expel(r *room, id string) {
 	s.removals.add(r.name, id)
 	if m := s.members[id]; m != nil && m.room == r {
-		m.feed.socket.fallBack() // the notice must not follow a lost packet
+		m.feed.FallBack() // the notice must not follow a lost packet
 		s.remove(m, roomwire.ReasonRemoved)
 		m.feed.end(roomwire.Event{Type: roomwire.Left, Number: m.number, Reason: roomwire.ReasonRemoved})
 	}
@@ -284,7 +287,7 @@ func (s *Service) publish(id string, data []byte) (last uint64, err error) {
 	}
 	m.room.setTerms(m, admitted.terms)
 	m.sent.recent += packet.Messages
-	m.feed.connection.review.wake()
+	m.review.wake()
 	for i := 0; i < len(packet.Batches) && err == nil; i++ {
 		b := &packet.Batches[i]
 		b.Unordered = b.Key != "" && packet.Target == roomwire.UnorderedTarget

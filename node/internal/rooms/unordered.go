@@ -6,12 +6,13 @@ import (
 
 	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/internal/roomwire"
+	"github.com/hyroute/hyroute/node/internal/feed"
 )
 
 // An unorderedWindow keeps a feed's unordered values in its queue, where newer ones replace them, while more than about
 // a round trip's worth is in flight. It also notes when they would wait behind a backlog.
 type unorderedWindow struct {
-	window  pacing.ValueWindow[packet]
+	window  pacing.ValueWindow[feed.Packet]
 	backlog uint64 // the order of the entry that ends the feed's backlog; 0 without one
 }
 
@@ -19,17 +20,17 @@ func (e *entry) isUnordered() bool { return e.batch.Unordered }
 func (e *entry) isOrdered() bool   { return !e.batch.Unordered }
 
 // queued follows each entry that the feed has queued.
-func (w *unorderedWindow) queued(f *feed, e *entry) {
+func (w *unorderedWindow) queued(f *memberFeed, e *entry) {
 	switch {
 	case e.isUnordered() && w.backlog != 0:
 		f.member.early.add(f.member, earlySlot{e.sender.number, e.batch.Slot()}, e.record)
-	case e.isOrdered() && f.queue.bytes+f.bytesInFlight-f.lazyBytes > roomwire.MaxLazyBytes:
+	case e.isOrdered() && f.queue.bytes+f.PromptBytes() > roomwire.MaxLazyBytes:
 		w.backlog = e.order
 	}
 }
 
 // full reports whether all that the feed has queued must wait.
-func (w *unorderedWindow) full(f *feed) bool {
+func (w *unorderedWindow) full(f *memberFeed) bool {
 	if !w.window.Full(time.Now) {
 		return false
 	}
@@ -37,19 +38,20 @@ func (w *unorderedWindow) full(f *feed) bool {
 }
 
 // sending makes a packet prompt if it is to be timed.
-func (w *unorderedWindow) sending(p *packet) {
-	if w.window.Timed != nil || !slices.ContainsFunc(p.entries, (*entry).isUnordered) {
+func (w *unorderedWindow) sending(f *memberFeed, p *feed.Packet) {
+	if w.window.Timed != nil || !slices.ContainsFunc(entriesOf(p), (*entry).isUnordered) {
 		return
 	}
 	if time.Since(w.window.SentAt) >= pacing.ValueSlack {
-		w.window.Start(p, time.Now(), len(p.member.feed.inFlight) == 0)
-		p.lazy = false
+		w.window.Start(p, time.Now(), len(f.InFlight()) == 0)
+		p.Lazy = false
 	}
 }
 
-func (w *unorderedWindow) acknowledged(p *packet) {
+func (w *unorderedWindow) acknowledged(p *feed.Packet) {
 	w.window.Finish(p, time.Now)
-	if n := len(p.entries); n > 0 && p.entries[n-1].order >= w.backlog {
+	entries := entriesOf(p)
+	if n := len(entries); n > 0 && entries[n-1].order >= w.backlog {
 		w.backlog = 0
 	}
 }
