@@ -189,6 +189,7 @@ type ConsumerOptions struct {
 	Browse    bool      // deliver each waiting message once, and leave it in the queue
 	NoBackoff bool      // messages that the consumer returns skip the backoff, and so keep their order
 	Guard     Guard     // checked before each delivery; nil checks nothing
+	Flusher   Flusher   // may be nil
 
 	// GroupLimit is how many unsettled messages of one group the consumer may hold; fewer if they are large. The
 	// group's other messages wait in the queue, and later messages overtake them. 0 keeps the order of the whole queue.

@@ -235,7 +235,7 @@ func (cp *capacity) policy(topic *Settings) FullPolicy {
 		topic = cp.settings()
 	}
 	lasting := cp.q.id != (ID{}) && !cp.q.transient || cp.q.destination.Queue != ""
-	if topic.WhenFull == RefuseUnlessLimited && !lasting {
+	if topic.WhenFull == RefuseUnlessLimited && !lasting || cp.q.absence.active.Load() {
 		return DropWhenFull
 	}
 	return topic.WhenFull
@@ -270,6 +270,7 @@ func (cp *capacity) release(d *Delivery) {
 	if d.stored != nil {
 		d.stored.erase(cp.q.resources.journal, d.charge.share == nil)
 	}
+	cp.q.absence.remove(&d.charge, d.Message)
 	c := d.charge
 	d.charge = charge{}
 	c.limits.messages--

@@ -78,10 +78,11 @@ func entryDiskSize(names int) int { return 128 + names }
 // A sharedBody is a reference count for a published message, so that the message is charged and stored once, however
 // many subscriptions hold it.
 type sharedBody struct {
-	holders atomic.Int32
-	kind    budget.Kind
-	cost    int         // 0 until the first holder has paid; only the publisher writes it
-	content journal.Ref // the message's journal entry, if any; only the publisher writes it
+	holders       atomic.Int32
+	absentHolders atomic.Int32 // see absence.moveMessage
+	kind          budget.Kind
+	cost          int         // 0 until the first holder has paid; only the publisher writes it
+	content       journal.Ref // the message's journal entry, if any; only the publisher writes it
 }
 
 // newSharedBody returns a sharedBody with one reference, which the caller must release.

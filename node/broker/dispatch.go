@@ -235,6 +235,7 @@ func (dp *dispatcher) update() {
 // handOver delivers d to c and spends one credit. It drops the message instead if the consumer's guard forbids it.
 func (dp *dispatcher) handOver(d *Delivery, c *consumer) {
 	if c.forbids(d) {
+		dp.q.losses.denied(c.options.Guard, &d.Message.To, dp.q.resources.syntax)
 		dp.q.capacity.discard(d, drops.NotAuthorized)
 		return
 	}

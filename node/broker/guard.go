@@ -74,11 +74,13 @@ func (b *Binding) permits(topic *address.Destination, syntax address.Syntax) boo
 }
 
 // scope returns the binding's current scope, which includes no topic if the permission was withdrawn.
-func (b *Binding) scope() *Scope {
-	if b.Guard == nil {
+func (b *Binding) scope() *Scope { return scopeOf(b.Guard) }
+
+func scopeOf(g Guard) *Scope {
+	if g == nil {
 		return &Scope{}
 	}
-	if s := b.Guard.Scope(); s != nil {
+	if s := g.Scope(); s != nil {
 		return s
 	}
 	return &Scope{Narrowed: true}
@@ -112,6 +114,7 @@ func SetGuard(subscription Queue, filter string, g Guard) {
 // held.
 func (binding *activeBinding) setGuard(g Guard) {
 	binding.Guard = g
+	binding.queue.losses.observe(g, binding.queue.resources.syntax)
 	binding.queue.billing.setOwner(binding.scope().User)
 	if binding.entry == nil {
 		return

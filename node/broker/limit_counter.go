@@ -54,6 +54,14 @@ type charge struct {
 	usage      *journal.Usage // the paying user's storage usage; may be nil
 	size, cost int
 	lent       bool // the cost is outside the budget: see maxLent
+	absent     bool // an absence has taken the charge over
+}
+
+// NearLimit reports whether the delivery's subscription has used a noticeable part of its topic's limits. It may be
+// called only in Receiver.Deliver.
+func (d *Delivery) NearLimit() bool {
+	l := d.charge.limits
+	return l == nil || l.messages > l.settings.Messages/64 || l.size > l.settings.Bytes/64
 }
 
 // refund frees the memory of a charge.

@@ -2,16 +2,29 @@ package broker
 
 import (
 	"math/rand/v2"
+	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/hyroute/hyroute/node/drops"
+	"github.com/hyroute/hyroute/node/internal/storage/journal"
+	"github.com/hyroute/hyroute/runtime/address"
 )
 
 // Losses lets a subscriber find out that its subscription lacks messages. It is safe for concurrent use.
 type Losses struct {
 	revision atomic.Uint64
 	watcher  atomic.Pointer[func()]
+	scope    atomic.Pointer[Scope] // the latest that history has seen; nil unless permissions are followed
+
+	mu      sync.Mutex // may be taken while any lock of the broker is held
+	history scopeHistory
+	untold  bool               // the subscriber has not confirmed the latest loss
+	store   func(state []byte) // rewrites the queue's entry; nil unless losses are stored
 }
+
+// toldProtocol is the protocol whose subscribers can be told of losses.
+const toldProtocol = "native"
 
 // LossesOf returns the losses of a consumer's queue, or nil if the consumer does not track them.
 func LossesOf(c Consumer) *Losses {
@@ -25,20 +38,132 @@ func LossesOf(c Consumer) *Losses {
 func (c *consumer) Losses() *Losses { return &c.queue.losses }
 
 // Revision returns a number that is drawn when the queue is created, and again whenever it loses a message. It is 0
-// for a queue that was read from the journal and has lost nothing since.
+// for a queue that was read from the journal and has no loss to tell of.
 func (l *Losses) Revision() uint64 { return l.revision.Load() }
 
 // OnNext calls lost once, at the next loss, unless a later call replaces it. lost must not block or call the broker.
 func (l *Losses) OnNext(lost func()) { l.watcher.Store(&lost) }
 
-func (l *Losses) restored() { l.revision.Store(0) }
-
-// Revise draws a new revision.
+// Revise records a loss.
 func (l *Losses) Revise() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.draw()
+	if !l.untold {
+		l.untold = true
+		l.save()
+	}
+}
+
+func (l *Losses) draw() {
 	l.revision.Store(1 + rand.Uint64N(1<<52)) // JavaScript can represent it
 	lost := l.watcher.Swap(nil)
 	if lost != nil {
 		(*lost)()
+	}
+}
+
+// Untold reports whether there is a loss that Told has not confirmed. A stored subscription keeps that fact.
+func (l *Losses) Untold() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.untold
+}
+
+// Told records that the subscriber knows of the losses up to a revision.
+func (l *Losses) Told(revision uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.untold && revision == l.Revision() {
+		l.untold = false
+		l.save()
+	}
+}
+
+// FollowScope makes it a loss when a permission of a subscription with one binding returns. Call it when the subscriber
+// arrives, and whenever its permissions may have changed.
+func FollowScope(subscription Queue) {
+	q, ok := subscription.(*queue)
+	if !ok {
+		return
+	}
+	q.tables.mu.RLock()
+	defer q.tables.mu.RUnlock()
+	for _, binding := range q.bindings.all() {
+		q.losses.follow(binding)
+	}
+}
+
+func (l *Losses) follow(binding *activeBinding) {
+	l.mu.Lock()
+	if l.history.filter != binding.Filter {
+		l.history = scopeHistory{filter: binding.Filter}
+		l.scope.Store(nil)
+	}
+	l.scope.CompareAndSwap(nil, binding.scope())
+	l.mu.Unlock()
+	l.observe(binding.Guard, binding.queue.resources.syntax)
+}
+
+// denied notes that a guard has kept a topic from the subscription, in case the permission returns before FollowScope.
+func (l *Losses) denied(g Guard, topic *address.Destination, syntax address.Syntax) {
+	known := l.scope.Load()
+	if known != nil && known != g.Scope() && known.includes(topic, syntax) {
+		l.observe(g, syntax)
+	}
+}
+
+func (l *Losses) observe(g Guard, syntax address.Syntax) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	before := l.scope.Load()
+	now := scopeOf(g)
+	if before == nil || before == now && len(l.history.withdrawn) == 0 {
+		return
+	}
+	l.scope.Store(now)
+	withdrawn := l.history.withdrawn
+	returned := l.history.change(before, now, syntax)
+	if returned {
+		l.draw()
+		l.untold = true
+	}
+	if returned || !slices.Equal(withdrawn, l.history.withdrawn) {
+		l.save()
+	}
+}
+
+// attach keeps the losses of a stored subscription at the end of its entry, where earlier releases ignore them.
+func (l *Losses) attach(q *queue) {
+	if q.entry == nil || q.id.Protocol != toldProtocol {
+		return
+	}
+	fixed := encodeQueue(q)
+	l.store = func(state []byte) {
+		q.resources.admission.Accepted().Set(q.entry, journal.Queue, slices.Concat(fixed, state))
+	}
+}
+
+func (l *Losses) save() {
+	if l.store == nil {
+		return
+	}
+	e := journal.Encoder{}.Flags(l.untold).Strings(l.history.filter)
+	l.store(e.Uint(uint64(len(l.history.withdrawn))).Strings(l.history.withdrawn...))
+}
+
+// restore reads what save has written, if anything.
+func (l *Losses) restore(d *journal.Decoder) {
+	if d.More() {
+		d.Flags(&l.untold)
+		d.Strings(&l.history.filter)
+		l.history.withdrawn = make([]string, d.Count())
+		for i := range l.history.withdrawn {
+			d.Strings(&l.history.withdrawn[i])
+		}
+	}
+	if !l.untold {
+		l.revision.Store(0)
 	}
 }
 

@@ -31,6 +31,7 @@ func (b *Memory) tables() *tables {
 	b.setUp.Do(func() {
 		b.shared.syntax = cmp.Or(b.Syntax, address.DefaultSyntax)
 		b.shared.budget = b.Budget
+		b.shared.absentees.budget = b.Budget
 		b.shared.drops = b.Drops
 		b.shared.admission.Budget = b.Budget
 		b.contents.resources = &b.shared

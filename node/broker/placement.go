@@ -79,6 +79,7 @@ func (p *placement) request() journal.Request {
 		r.Quota -= refundOf(old, r.QuotaKey)
 		r.BeyondBudget = old.Message.cost() >= m.cost()
 	}
+	q.absence.adjust(&r)
 	if p.stored() {
 		r.Disk = deliveryDiskSize(p.matched)
 		if p.body == nil {
@@ -153,6 +154,9 @@ func (p *placement) charge(quotaKey journal.QuotaKey) charge {
 	p.limits.messages++
 	p.limits.size += c.size
 	q.capacity.addMemory(c.size)
+	if q.absence.active.Load() {
+		q.absence.add(&c, p.message)
+	}
 	return c
 }
 
@@ -174,7 +178,7 @@ func put(q *queue, m *Message, how sendKind) error {
 
 // offer adds a published message to the subscription, or returns why the subscription loses it; see dropReason. The
 // limits that refuse the publisher were already checked by a publishRequest. offer takes the queue's lock.
-func (t *target) offer(m *Message, topic *Settings, body *sharedBody, how sendKind) error {
+func (t *target) offer(m *Message, match *topicMatch, body *sharedBody, how sendKind) error {
 	q := t.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -184,6 +188,15 @@ func (t *target) offer(m *Message, topic *Settings, body *sharedBody, how sendKi
 	if !q.keeps(m.QoS, t.matched) {
 		return errOffline
 	}
+	if q.absence.active.Load() {
+		overflows := q.absence.overflows()
+		if overflows {
+			return budget.ErrExceeded
+		}
+	}
+	q.offering = match
+	defer func() { q.offering = nil }()
+	topic := match.settings
 	p := t.placement(m, topic, body)
 	if !t.guaranteed && isEvent(m, q.resources.syntax) {
 		return q.eventGaps().offer(&p)

@@ -88,6 +88,9 @@ func (needs *publishRequest) addPublish(
 	stored := m.Retain && len(m.Body) > 0 && addr.entry != nil
 	for i := range match.targets {
 		t := &match.targets[i]
+		if t.queue.absence.active.Load() {
+			continue
+		}
 		if t.queue.entry != nil && !mayBeLost(m, t.matched) {
 			needs.Disk += deliveryDiskSize(t.matched)
 			stored = true

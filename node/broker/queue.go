@@ -44,6 +44,8 @@ type queue struct {
 	unacked    unacked
 	failed     failedMessages
 	gaps       *gaps
+	absence    absence
+	offering   *topicMatch // set while a published message is offered to the queue
 }
 
 func newQueue(ts *tables, serial uint64, of address.Destination, id ID, transient bool) *queue {
@@ -52,7 +54,8 @@ func newQueue(ts *tables, serial uint64, of address.Destination, id ID, transien
 		options: readOptions(of),
 	}
 	q.transient = transient
-	q.losses.Revise()
+	q.losses.draw()
+	q.absence.q = q
 	q.bindings = newQueueBindings(q, &ts.queues, &ts.index)
 	q.capacity = newCapacity(q)
 	q.billing = newBilling(q)
@@ -127,6 +130,27 @@ func (q *queue) Settle(d *Delivery, how Outcome) {
 	}
 }
 
+// AcceptAll accepts deliveries of one consumer.
+func AcceptAll(all []*Delivery) {
+	if len(all) == 0 {
+		return
+	}
+	last := len(all) - 1
+	q, isLocal := all[last].Giver.(*queue)
+	if !isLocal {
+		for _, d := range all {
+			d.Accept()
+		}
+		return
+	}
+	q.mu.Lock()
+	for _, d := range all[:last] {
+		q.unacked.settle(d, Accepted)
+	}
+	q.mu.Unlock()
+	all[last].Accept() // also dispatches what has waited for them
+}
+
 // Bind implements Queue.
 func (q *queue) Bind(b Binding) { _ = q.bind(b, true) } // fails only on a deleted queue
 
@@ -186,6 +210,7 @@ func (q *queue) end() {
 	q.loader.settled()
 	q.backlog.end()
 	q.consumers.end()
+	q.absence.end()
 	q.browsers.end()
 	q.dispatcher.end()
 }

@@ -32,6 +32,7 @@ func storable(q *queue) bool {
 func recordQueue(t journal.Ticket, q *queue) {
 	if q.entry == nil && storable(q) {
 		q.entry = t.Add(journal.Queue, encodeQueue(q))
+		q.losses.attach(q)
 	}
 }
 

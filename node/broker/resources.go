@@ -16,6 +16,7 @@ type resources struct {
 	budget    *budget.Budget // nil means no overall limit
 	drops     *drops.Counter // may be nil
 	admission journal.Admission
+	absentees absentees
 	notice    atomic.Pointer[func(*Message) *Message] // see SetNotice
 
 	journal *journal.Journal // nil unless the broker is durable

@@ -170,7 +170,8 @@ func (r *restorer) readQueue(e *journal.Entry, d *journal.Decoder) bool {
 		return false
 	}
 	q.entry = e
-	q.losses.restored()
+	q.losses.restore(d)
+	q.losses.attach(q)
 	r.queues[e.ID()] = q
 	if q.destination.Parameters != of.Parameters {
 		r.redeclared = append(r.redeclared, redeclaration{e, journal.Queue, encodeQueue(q)})
@@ -201,6 +202,9 @@ func (r *restorer) readBinding(e *journal.Entry, d *journal.Decoder) bool {
 	active := q.bindings.find(binding.Filter)
 	active.entry = e
 	active.storedScope = appendScope(nil, active.scope())
+	if q.id.Protocol == toldProtocol {
+		q.losses.follow(active)
+	}
 	return true
 }
 

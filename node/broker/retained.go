@@ -222,7 +222,9 @@ func (q *queue) addAsOf(version uint64, m *Message, binding Binding) {
 		t.activeBinding = newActiveBinding(q, binding)
 		settings = nil
 	}
-	if err := t.offer(m, settings, body, replayedRetained); err != nil {
+	match := &topicMatch{settings: settings}
+	defer match.flush()
+	if err := t.offer(m, match, body, replayedRetained); err != nil {
 		q.countDrop(dropReason(err), m)
 	}
 }

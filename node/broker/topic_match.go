@@ -16,6 +16,7 @@ type topicMatch struct {
 	targets  []target
 	settings *Settings // the topic's settings; nil if the broker was never configured
 	filtered bool      // a subscriber's selector rejected the message
+	flushers []Flusher // of the consumers that have got the message
 
 	sets        []*bindingSet // scratch space: the binding sets whose filter matched
 	overlapping []*activeBinding
@@ -42,6 +43,7 @@ func (ts *tables) matchTopic(addr *addressState, m *Message) *topicMatch {
 		for _, binding := range set.members {
 			switch {
 			case !binding.permits(&addr.Destination, ts.syntax):
+				binding.queue.losses.denied(binding.Guard, &addr.Destination, ts.syntax)
 			case m != nil && binding.NoLocal != "" && binding.NoLocal == m.Origin:
 			case m != nil && !binding.Selector.Matches(m):
 				match.filtered = match.filtered || !binding.matchesAll()
@@ -102,8 +104,15 @@ func (match *topicMatch) fanOut(res *resources, m *Message, body *sharedBody, ho
 	var refusal error
 	var short []*queue
 	kept := m.Retain || isEvent(m, res.syntax) // a subscription that misses an event gets a notice instead
-	for _, t := range match.targets {
-		switch err := t.offer(m, match.settings, body, how); {
+	defer match.flush()
+	var absent []*target
+	for i := range match.targets {
+		t := &match.targets[i]
+		if t.queue.absence.active.Load() { // it has no say in whether the publisher is refused
+			absent = append(absent, t)
+			continue
+		}
+		switch err := t.offer(m, match, body, how); {
 		case err == nil:
 			kept = true
 		case errors.Is(err, budget.ErrExceeded):
@@ -119,10 +128,36 @@ func (match *topicMatch) fanOut(res *resources, m *Message, body *sharedBody, ho
 	for _, q := range short {
 		q.countDrop(drops.MemoryLimit, m)
 	}
+	for _, t := range absent {
+		if err := t.offer(m, match, body, how); err != nil {
+			t.queue.countDrop(dropReason(err), m)
+		}
+	}
 	if len(match.sets) == 0 && !m.Retain {
 		res.drops.Add(drops.NoSubscribers, m.To.Name, 1)
 	}
 	return nil
+}
+
+// A Flusher sends what the receivers of several consumers have queued.
+type Flusher interface {
+	// Flush follows each Deliver, or all those for one published message. It must not block or call the broker.
+	Flush()
+}
+
+// flushLater calls f when the message has reached all subscriptions, or at once if match is nil.
+func (match *topicMatch) flushLater(f Flusher) {
+	if match == nil {
+		f.Flush()
+	} else if !slices.Contains(match.flushers, f) {
+		match.flushers = append(match.flushers, f)
+	}
+}
+
+func (match *topicMatch) flush() {
+	for _, f := range match.flushers {
+		f.Flush()
+	}
 }
 
 // Abandoned reports whether d is an auto-created topic on which no subscription would keep a message.

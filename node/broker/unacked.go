@@ -26,6 +26,9 @@ func (u *unacked) assign(d *Delivery, c *consumer) {
 	u.held++
 	u.q.gaps.taken(d.number)
 	c.receiver.Deliver(d)
+	if c.options.Flusher != nil {
+		u.q.offering.flushLater(c.options.Flusher)
+	}
 }
 
 // settle ends a delivery, if a consumer still holds it. It returns the dead letter that results, if any.

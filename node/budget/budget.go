@@ -22,13 +22,14 @@ const (
 
 	// The caches never cause a refusal. Their owners use Charge, and free what Excess names.
 
-	DepartedClients // sessions and keys of clients that have left
-	OfflineNames    // registry entries that are disconnected
+	DepartedClients   // sessions and keys of clients that have left
+	OfflineNames      // registry entries that are disconnected
+	AbsentSubscribers // plain subscriptions of clients that are offline, and their messages
 )
 
 var kindNames = [...]string{
 	"messages", "retained", "addresses", "subscriptions", "registry", "buffers", "api", "clients", "departed-clients",
-	"offline-names",
+	"offline-names", "absent-subscribers",
 }
 
 func (k Kind) String() string { return kindNames[k] }
@@ -38,12 +39,13 @@ func (k Kind) isIdleState() bool {
 	return k == Addresses || k == Subscriptions || k == Registry || k == Clients
 }
 
-func (k Kind) isCache() bool { return k == DepartedClients || k == OfflineNames }
+func (k Kind) isCache() bool { return k >= DepartedClients }
 
 // Kinds lists every Kind.
 func Kinds() []Kind {
 	return []Kind{
 		Messages, Retained, Addresses, Subscriptions, Registry, Buffers, API, Clients, DepartedClients, OfflineNames,
+		AbsentSubscribers,
 	}
 }
 

@@ -78,12 +78,18 @@ func (b *Budget) IdleState() int64 {
 }
 
 // Cached returns the bytes of the caches, which Used leaves out.
-func (b *Budget) Cached() int64 { return b.UsedBy(DepartedClients) + b.UsedBy(OfflineNames) }
+func (b *Budget) Cached() int64 {
+	return b.UsedBy(DepartedClients) + b.UsedBy(OfflineNames) + b.UsedBy(AbsentSubscribers)
+}
 
-// Excess returns how many bytes a cache must free. Each of the two caches gets half of the unused memory, up to a
-// quarter of the limit. It always gets a 64th, so that a full node still knows the clients that have just left.
+// Excess returns how many bytes a cache must free. Absent subscribers get the unused memory up to an eighth of the
+// limit. Each other cache gets half of the rest, up to a quarter of the limit. A cache always gets a 64th, so that a
+// full node still knows the clients that have just left.
 func (b *Budget) Excess(cache Kind) int {
 	unused := b.Limit()/100*cachePercent - b.Used()
-	allowed := max(min(unused/2, b.Limit()/4), b.Limit()/64)
-	return int(max(b.UsedBy(cache)-allowed, 0))
+	allowed := min(unused, b.Limit()/8)
+	if cache != AbsentSubscribers {
+		allowed = min((unused-b.UsedBy(AbsentSubscribers))/2, b.Limit()/4)
+	}
+	return int(max(b.UsedBy(cache)-max(allowed, b.Limit()/64), 0))
 }

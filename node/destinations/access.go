@@ -116,6 +116,9 @@ type Limits struct {
 	MessageSize     int           `yaml:"messageSize" unit:"bytes"`     // a STOMP body, MQTT packet or AMQP message
 	TransactionSize int           `yaml:"transactionSize" unit:"bytes"` // open transactions of one client
 	SessionExpiry   time.Duration `yaml:"sessionExpiry"`                // of an offline MQTT session
+
+	// SubscriptionExpiry is how long a plain subscription of a JavaScript or Go client outlasts its connection.
+	SubscriptionExpiry time.Duration `yaml:"subscriptionExpiry"`
 }
 
 // Quota limits one connection or one user.

@@ -114,32 +114,3 @@ func readTailWildcard(r *address.Reading, s address.Syntax) error {
 	r.Pattern = true
 	return nil
 }
-
-// overlaps reports whether some name may match both patterns.
-func overlaps(s address.Syntax, a, b string) bool {
-	x, y := s.Split(a), s.Split(b)
-	one := string(s.One)
-	many := string(s.Any)
-	if n := max(s.HiddenWords(a), s.HiddenWords(b)); n > min(len(x), len(y)) || !slices.Equal(x[:n], y[:n]) {
-		return false
-	}
-	// row[j] says whether x[i:] and y[j:] overlap. below[j] says the same for x[i+1:] and y[j:].
-	row := make([]bool, len(y)+1)
-	below := make([]bool, len(y)+1)
-	for i := len(x); i >= 0; i-- {
-		row, below = below, row
-		for j := len(y); j >= 0; j-- {
-			moreX := i < len(x)
-			moreY := j < len(y)
-			switch {
-			case moreX && x[i] == many, moreY && y[j] == many:
-				row[j] = moreX && below[j] || moreY && row[j+1]
-			case moreX && moreY:
-				row[j] = (x[i] == y[j] || x[i] == one || y[j] == one) && below[j+1]
-			default:
-				row[j] = !moreX && !moreY
-			}
-		}
-	}
-	return row[0]
-}

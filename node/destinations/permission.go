@@ -34,7 +34,7 @@ func (r *Resolver) decide(u *User, a access) (only []string, ok bool) {
 	for i := range u.Rights {
 		right := &u.Rights[i]
 		typed := right.Type == "" || strings.EqualFold(right.Type, a.to.Routing.String())
-		if typed && right.allows(a.use) && overlaps(s, right.Pattern, a.to.Name) {
+		if typed && right.allows(a.use) && broker.Overlaps(s, right.Pattern, a.to.Name) {
 			only = append(only, right.Pattern)
 		}
 	}

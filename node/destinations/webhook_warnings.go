@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -57,9 +58,9 @@ func (rules *rules) warnOfCase(from address.Reading) string {
 	for _, known := range rules.knownNames() {
 		switch folded := strings.ToLower(known); {
 		case folded == strings.ToUpper(known): // it has no letters, so it fits any spelling
-		case overlaps(rules.syntax, known, from.Name):
+		case broker.Overlaps(rules.syntax, known, from.Name):
 			return ""
-		case overlaps(rules.syntax, folded, lower):
+		case broker.Overlaps(rules.syntax, folded, lower):
 			similar = known
 		}
 	}

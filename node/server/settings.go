@@ -160,6 +160,9 @@ func (s *settings) checkLimits() error {
 	if l.SessionExpiry < 0 {
 		return fmt.Errorf("limits.sessionExpiry must be positive, got %v", l.SessionExpiry)
 	}
+	if l.SubscriptionExpiry <= 0 && s.Line("limits.subscriptionExpiry") > 0 {
+		return fmt.Errorf("limits.subscriptionExpiry must be positive, got %v", l.SubscriptionExpiry)
+	}
 	// An explicit zero is refused, because it could mean none, unlimited or the default.
 	zeros := map[string]int{"memory": l.Memory, "connections": l.Connections, "failedLogins": l.FailedLogins,
 		"pendingLogins": l.PendingLogins,

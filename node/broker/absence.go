@@ -1,0 +1,224 @@
+package broker
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hyroute/hyroute/node/budget"
+	"github.com/hyroute/hyroute/node/internal/storage/journal"
+)
+
+// trimInterval is how often absent subscribers make way for the growth of other memory.
+const trimInterval = time.Second
+
+// SetAbsent says whether the only consumer of a private subscription is absent. Such a subscription goes on collecting,
+// but as a cache: it causes no refusal, and is deleted when its memory is needed. SetAbsent reports false if the
+// subscription has ended, or if its broker cannot do this.
+func SetAbsent(subscription Queue, absent bool) bool {
+	q, ok := subscription.(*queue)
+	if !ok || q.entry != nil {
+		return false
+	}
+	q.tables.mu.RLock()
+	bindings := q.bindings.cost
+	q.tables.mu.RUnlock()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if absent && !q.deleted {
+		q.absence.begin(bindings)
+	} else {
+		q.absence.end()
+	}
+	return !q.deleted
+}
+
+// An absence counts a subscription's memory as budget.AbsentSubscribers, and keeps its messages out of its user's
+// storage quota. The queue's lock guards it, except for reads of the atomic fields.
+type absence struct {
+	q      *queue
+	active atomic.Bool
+	size   atomic.Int64 // with the whole cost of shared bodies
+	fixed  int          // the cost of the queue and its bindings
+	quota  int          // what its messages would count against the quota
+}
+
+func (a *absence) begin(bindingsCost int) {
+	if a.active.Load() {
+		return
+	}
+	a.active.Store(true)
+	a.fixed = queueOverhead + bindingsCost
+	a.moveFixed(1)
+	for _, d := range a.deliveries() {
+		a.add(&d.charge, d.Message)
+	}
+	a.q.capacity.wake() // it no longer refuses publishers
+	a.q.resources.absentees.add(a.q)
+}
+
+func (a *absence) end() {
+	if !a.active.Load() {
+		return
+	}
+	q := a.q
+	a.active.Store(false)
+	a.moveFixed(-1)
+	for _, d := range a.deliveries() {
+		if d.charge.absent {
+			a.remove(&d.charge, d.Message)
+			d.charge.usage = q.billing.charge(q.billing.quotaKeyOf(d.Message), d.Message)
+		}
+	}
+	q.resources.absentees.remove(q)
+}
+
+func (a *absence) deliveries() []*Delivery {
+	all := append(a.q.backlog.all(), a.q.delayed.sorted()...)
+	for _, c := range a.q.consumers.active() {
+		all = c.held.appendTo(all)
+	}
+	return all
+}
+
+// adjust lets a message into an absent subscription whatever the budget says. The quota still limits its size.
+func (a *absence) adjust(r *journal.Request) {
+	if a.active.Load() {
+		r.BeyondBudget = true
+		r.Quota += a.quota
+	}
+}
+
+// overflows reports whether the subscription must lose a message, because publishers are far ahead of trimming.
+func (a *absence) overflows() bool {
+	res := a.q.resources
+	excess := res.budget.Excess(budget.AbsentSubscribers)
+	if excess == 0 {
+		return false
+	}
+	average := res.absentees.hurry()
+	return int64(excess) > res.budget.Limit()/32 && a.size.Load() >= average
+}
+
+// add takes over a message's charge.
+func (a *absence) add(c *charge, m *Message) {
+	if c.absent {
+		return
+	}
+	c.absent = true
+	c.usage.Release(m.quotaSize())
+	c.usage = nil
+	a.moveMessage(c, m, 1)
+}
+
+// remove gives a message's memory back to the ordinary budget.
+func (a *absence) remove(c *charge, m *Message) {
+	if c.absent {
+		c.absent = false
+		a.moveMessage(c, m, -1)
+	}
+}
+
+// moveMessage moves a message's memory into (1) or out of (-1) the cache. A shared body is there for as long as any
+// absent subscription holds it.
+func (a *absence) moveMessage(c *charge, m *Message, sign int) {
+	a.quota += sign * m.quotaSize()
+	a.grow(sign * m.quotaSize())
+	a.move(budget.Messages, sign*c.cost)
+	if c.share == nil {
+		return
+	}
+	holders := c.share.absentHolders.Add(int32(sign))
+	if holders == 0 || holders == 1 && sign > 0 {
+		a.move(c.share.kind, sign*c.share.cost)
+	}
+}
+
+func (a *absence) moveFixed(sign int) {
+	a.grow(sign * a.fixed)
+	a.move(budget.Subscriptions, sign*a.fixed)
+	a.move(budget.Clients, sign*consumerOverhead)
+}
+
+func (a *absence) move(from budget.Kind, bytes int) {
+	a.q.resources.budget.Release(from, bytes)
+	a.q.resources.budget.Charge(budget.AbsentSubscribers, bytes)
+}
+
+func (a *absence) grow(bytes int) {
+	a.size.Add(int64(bytes))
+	a.q.resources.absentees.size.Add(int64(bytes))
+}
+
+// absentees lists the subscriptions of absent subscribers, and deletes the largest while they take too much memory.
+type absentees struct {
+	budget *budget.Budget
+	size   atomic.Int64 // the sum of absence.size
+
+	mu     sync.Mutex // may be taken while a queue's lock is held
+	queues map[*queue]bool
+	timer  *time.Timer // runs trim; nil while there are no queues
+}
+
+func (all *absentees) add(q *queue) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.timer == nil {
+		all.queues = map[*queue]bool{}
+		all.timer = time.AfterFunc(trimInterval, all.trim)
+	}
+	all.queues[q] = true
+}
+
+func (all *absentees) remove(q *queue) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	delete(all.queues, q)
+}
+
+// hurry has trim run now, and returns the average size of the queues. The caller's queue must be one of them.
+func (all *absentees) hurry() (average int64) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	waited := all.timer.Stop()
+	if waited {
+		go all.trim()
+	}
+	return all.size.Load() / int64(len(all.queues))
+}
+
+func (all *absentees) trim() {
+	if excess := all.budget.Excess(budget.AbsentSubscribers); excess > 0 {
+		allowed := all.budget.UsedBy(budget.AbsentSubscribers) - int64(excess)
+		all.shrinkTo(allowed - allowed/16) // or the next message would need another search
+	}
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if len(all.queues) > 0 {
+		all.timer.Reset(trimInterval)
+	} else {
+		all.timer = nil
+		all.queues = nil
+	}
+}
+
+func (all *absentees) shrinkTo(bytes int64) {
+	sizes := map[*queue]int64{}
+	all.mu.Lock()
+	for q := range all.queues {
+		sizes[q] = q.absence.size.Load()
+	}
+	all.mu.Unlock()
+	largestFirst := func(a, b *queue) int { return cmp.Compare(sizes[b], sizes[a]) }
+	for _, q := range slices.SortedFunc(maps.Keys(sizes), largestFirst) {
+		if all.budget.UsedBy(budget.AbsentSubscribers) <= bytes {
+			return
+		}
+		if q.absence.active.Load() {
+			q.Delete()
+		}
+	}
+}
