@@ -118,8 +118,11 @@ func newDelivered(head *message.DestinationDelivery, body []byte) *Delivered {
 		ContentType: head.ContentType, Headers: map[string]string{}, ReplyTo: head.ReplyTo,
 		CorrelationID: head.CorrelationID,
 		Group:         head.Group, LastValue: head.LastValue, Retain: head.Retain,
-		Priority: head.MessagePriority, MessageID: head.MessageID, Type: head.MessageType,
+		MessageID: head.MessageID, Type: head.MessageType,
 	}}
+	if head.MessagePriority != nil {
+		d.Priority = new(*head.MessagePriority) // the messages of a feed may share their head
+	}
 	if head.Timestamp != 0 {
 		d.Timestamp = time.UnixMilli(head.Timestamp)
 	}

@@ -92,6 +92,7 @@ type LogRequest struct {
 	Reader uint64 `json:"reader,omitempty"`
 	Follow bool   `json:"follow,omitempty"` // the pushes go on beyond the log's present end
 	Next   uint64 `json:"next,omitempty"`   // the push that the reader waits for, if it only checks that this will come
+	Socket string `json:"socket,omitempty"` // a follower asks for a feed, as in Request
 	// Sender is the address that the request came from. The node sets it.
 	Sender string `json:"-"`
 

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -11,7 +12,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// absenceGrace is the grace period after which a disconnected client loses its consumers and temporary addresses. Most
+// absenceGrace is the grace period after which a disconnected client loses what it cannot keep parked. Most
 // broken connections are restored well within it. On a long link it is stretched by the round trips of a reconnect.
 const absenceGrace = 5 * time.Second
 
@@ -29,8 +30,9 @@ type client struct {
 	lanes       clientLanes
 	temporaries []temporary
 	silence     *silenceTimer // fires after maxSilence without a request
-	end         *time.Timer   // fires when the client has been away for absenceGrace; nil while it is present
+	end         *graceTimer   // fires when the client has been away for absenceGrace; nil while it is present
 	away        atomic.Bool   // end is set
+	departed    bool          // the grace period is over, so only parked consumers remain
 	replaced    bool          // another run seems to have connected, so only a request of this run ends the absence
 	recheck     *recheck
 }
@@ -92,12 +94,17 @@ func (s *Service) leave(c *client) {
 	s.mu.Unlock()
 	c.silence.stop()
 	if c.end != nil {
-		c.end.Stop()
+		c.end.stop()
 		c.end = nil
 	}
 	for _, cons := range c.consumers {
 		c.drop(cons)
 	}
+	s.releaseRest(c)
+}
+
+// releaseRest frees what a client holds beside its consumers.
+func (s *Service) releaseRest(c *client) {
 	for _, d := range c.temporaries {
 		s.Broker.Delete(d.Destination)
 		d.release()
@@ -107,7 +114,7 @@ func (s *Service) leave(c *client) {
 }
 
 // Present tells the service whether a runtime is connected. A disconnected runtime gets no more messages from shared
-// queues. After a grace period, its consumers and temporary addresses end.
+// queues. After a grace period, its plain subscriptions are parked, and all else ends.
 func (s *Service) Present(runtime string, is bool) {
 	url, err := address.Parse(runtime)
 	if err != nil {
@@ -141,22 +148,9 @@ func (s *Service) markAbsent(c *client) {
 	c.away.Store(true)
 	since := time.Now()
 	grace := s.progress(c.runtime).Grace(absenceGrace)
-	var end *time.Timer
-	end = time.AfterFunc(grace, func() {
-		s.schedule(c.runtime, func() {
-			left := grace + s.graceExtension(since) - time.Since(since)
-			switch {
-			case c.end != end:
-			case left > 0:
-				end.Reset(left)
-			default:
-				s.evict(c)
-			}
-		})
-	})
-	c.end = end
+	c.end = s.afterGrace(c.runtime, since, grace, func() { s.depart(c, since) })
 	for _, cons := range c.consumers {
-		cons.pause()
+		cons.sender().pause()
 	}
 }
 
@@ -199,11 +193,14 @@ func (c *client) markPresent() {
 	if c.end == nil || c.replaced {
 		return
 	}
-	c.end.Stop()
+	c.end.stop()
 	c.end = nil
+	c.departed = false
 	c.away.Store(false)
 	for _, cons := range c.consumers {
-		cons.resume()
+		if cons.parked == nil {
+			cons.sender().resume(false)
+		}
 	}
 }
 
@@ -214,22 +211,38 @@ func (s *Service) Review() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for url, c := range s.clients {
-		if login, err := s.login(url); err == nil {
+		if login, err := s.login(url); err == nil && c.follows(login) {
 			c.login.Store(login) // takes effect at once, however long the client's task queue is
 		}
-		s.schedule(url, func() {
-			login, err := s.login(url)
-			if err != nil {
-				s.evict(c)
-				return
-			}
+		s.schedule(url, func() { s.review(c) })
+	}
+}
+
+// follows reports whether a login applies to the client. One that is away counts as anonymous once the node has
+// forgotten its login.
+func (c *client) follows(login *auth.Login) bool { return login.User() != nil || !c.away.Load() }
+
+func (s *Service) review(c *client) {
+	login, err := s.login(c.runtime)
+	forgotten := c.end != nil && !errors.Is(err, auth.ErrRevoked)
+	switch {
+	case s.client(c.runtime) != c:
+	case err == nil:
+		if c.follows(login) {
 			c.login.Store(login)
-			for _, cons := range c.consumers {
-				if cons.guard.Check() != nil {
-					c.revoke(cons)
-				}
+		}
+		for _, cons := range c.consumers {
+			cons.followScope()
+			if cons.guard.Check() != nil {
+				c.revoke(cons)
 			}
-		})
+		}
+		s.leaveIfEmpty(c)
+	case forgotten || errors.Is(err, auth.ErrExpired): // it may return with a new token
+		s.markAbsent(c)
+		s.depart(c, time.Now())
+	default:
+		s.evict(c)
 	}
 }
 
@@ -247,7 +260,7 @@ func (c *client) drop(cons *consumer) {
 	if c.consumers[cons.to] == cons {
 		delete(c.consumers, cons.to)
 	}
-	cons.stop()
+	cons.end()
 }
 
 // revoke is drop for a consumer that its client has not closed.
@@ -265,7 +278,7 @@ func (c *client) dropShared() {
 		if !cons.shared || cons.closing.Load() { // a closing consumer no longer renews
 			continue
 		}
-		if left := cons.silenceLeft(); left > 0 {
+		if left := cons.session.silenceLeft(); left > 0 {
 			next = min(next, left)
 		} else {
 			c.revoke(cons)
@@ -278,10 +291,12 @@ func (c *client) dropShared() {
 // the delivery that the client is still processing stays with the client until it is settled.
 func (c *client) close(cons *consumer, request *message.DestinationRequest) {
 	forget := request.Durable != "" && cons.durable
-	cons.assumeReceipts()
-	kept := cons.keep(request.Delivery)
-	if kept && !forget && (cons.shared || cons.durable) {
-		return
+	cons.sender().assumeReceipts()
+	if cons.session != nil {
+		kept := cons.session.keep(request.Delivery)
+		if kept && !forget && (cons.shared || cons.durable) {
+			return
+		}
 	}
 	c.drop(cons)
 	if forget {

@@ -23,34 +23,46 @@ func (r *request) consume() (answer message.DestinationAnswer, err error) {
 	switch {
 	case err != nil && cons != nil:
 		c.revoke(cons) // a client that only checked its lease does not repeat a refused request
-	case err != nil:
-	case cons == nil:
-		cons, err = r.startConsumer(c, from, to)
+	case err != nil, cons == nil:
 	case cons.at != from.Destination.String():
 		err = errors.New("this consumer address is already in use for " + cons.at)
+	default:
+		cons, err = r.renew(cons)
+	}
+	if err == nil && cons == nil {
+		cons, err = r.startConsumer(c, from, to)
 	}
 	if err != nil {
 		return answer, err
 	}
 	answer = message.DestinationAnswer{At: cons.at, Epoch: cons.epoch, Lease: absenceGrace.Milliseconds()}
+	cons.followScope()
 	if cons.passive {
 		answer.Age = cons.lease.age().Milliseconds()
+	}
+	if cons.passive || r.Pull != nil {
 		answer.Revision = cons.revision()
 	}
+	answer.Missed = cons.missed(answer.Revision, r.Confirms)
 	return answer, nil
 }
 
-// revision returns message.DestinationAnswer.Revision, and has the client ask again when that changes.
-func (cons *consumer) revision() uint64 {
-	if !cons.ofTopic {
-		return 0
+// renew serves the repeated request of a consumer that the node still has. It returns nil if that has to start anew.
+func (r *request) renew(cons *consumer) (*consumer, error) {
+	wasParked := cons.parked != nil
+	if wasParked {
+		intact, err := cons.unpark(r.login)
+		if !intact {
+			return nil, err
+		}
 	}
-	losses := broker.LossesOf(cons.source)
-	if losses == nil {
-		return cons.epoch
+	if cons.feed != nil {
+		cons.feed.follow(r.Socket, r.Progress)
 	}
-	losses.OnNext(cons.client.recheck.request)
-	return losses.Revision()
+	if wasParked {
+		cons.sender().resume(true)
+	}
+	return cons, nil
 }
 
 func (r *request) startConsumer(
@@ -68,14 +80,12 @@ func (r *request) startConsumer(
 	guard := r.service.Resolver.Guard(c.login, destinations.Consume, from)
 	binding := guard.Binding(2, selector)
 	lane, inLane := c.lanes.next()
-	// Numbering starts at random, so that a late acknowledgement for an earlier consumer matches nothing.
-	epoch := newEpoch()
 	cons = &consumer{
-		service: r.service, client: c, to: r.To, lane: lane,
-		at: from.Destination.String(), epoch: epoch, number: epoch, pending: map[uint64]*broker.Delivery{},
-		window: min(cmp.Or(max(r.Credit, 0), defaultWindow), maxWindow), guard: guard, inLane: inLane,
+		service: r.service, client: c, to: r.To, lane: lane, at: from.Destination.String(), epoch: newEpoch(),
+		window: min(cmp.Or(max(r.Credit, 0), defaultWindow), maxWindow), guard: guard,
 		address: to, passive: r.Passive, ofTopic: from.Routing == address.Multicast, lease: newLease(),
 	}
+	cons.transit = transit{budget: r.service.Budget, ofTopic: cons.ofTopic, inLane: inLane}
 	if cons.release, err = r.login.Subscribe(c.subscriptions()); err != nil {
 		return nil, err
 	}
@@ -87,44 +97,57 @@ func (r *request) startConsumer(
 		if cons.shared || from.Host != "" {
 			options.Selector = selector
 		}
-		cons.applyMode(&r.DestinationRequest, from.Host == "", &options)
-		_, tracks := r.service.Runtime.(TrackingRuntime)
-		if r.Receipts && tracks && cons.recalls && !cons.shared && !cons.durable {
-			cons.receipts = receiptModeFor(r.service.Resolver.Settings(from.Name))
-		}
-		cons.source, err = cons.queue.Consume(cons, options)
+		r.chooseSender(cons, from, &options)
+		cons.source, err = cons.queue.Consume(cons.sender(), options)
 	}
 	if err != nil {
 		cons.release()
 		return nil, err
 	}
-	if cons.pull != nil {
-		cons.pull.silence = r.service.afterSilence(r.runtime, pullTimeout, func() { cons.Ended(nil) })
+	if r.Pull != nil {
+		cons.session.pull.silence = r.service.afterSilence(r.runtime, pullTimeout, func() { cons.Ended(nil) })
 	}
 	if !cons.shared && from.Host == "" {
 		cons.addRetained(binding) // after Consume: a queue without a consumer keeps no QoS 0 message
 	}
 	c.lanes.take(r.service.Budget)
 	c.consumers[r.To] = cons
-	cons.grant()
+	cons.sender().grant()
+	if cons.feed != nil {
+		cons.feed.start(r.Socket) // after the grant, so that the first packet has retained messages
+	}
 	return cons, nil
 }
 
-// applyMode sets how the consumer gets its credit, and how much of one group it may hold.
-func (cons *consumer) applyMode(r *message.DestinationRequest, local bool, options *broker.ConsumerOptions) {
+// chooseSender sets how a consumer's deliveries travel, how it gets its credit, and how much of one group it may hold.
+func (r *request) chooseSender(cons *consumer, from destinations.Resolution, options *broker.ConsumerOptions) {
 	if p := r.Pull; p != nil {
-		cons.pull = &pull{consumer: cons}
+		cons.session = newSessionSender(cons)
+		cons.session.pull = &pull{sender: cons.session}
 		cons.window = 0
 		options.Exclusive = p.Exclusive
 		options.NoBackoff = p.NoBackoff
 		options.GroupLimit = p.GroupLimit
 		return
 	}
-	cons.sent.concurrency = min(r.Concurrency, cons.window)
-	cons.recalls = local && r.Concurrency > 0 // what a peer has in flight cannot be taken back
+	private := from.Host == "" && !cons.shared && !cons.durable
+	cons.plain = private && !from.Temporary
+	cons.recalls = from.Host == "" && r.Concurrency > 0 // what a peer has in flight cannot be taken back
 	options.RetriesAlone = cons.recalls
-	if cons.sent.concurrent() {
+	_, tracks := r.service.Runtime.(TrackingRuntime)
+	receipts := r.Receipts && tracks && cons.recalls && private
+	if feeds := r.service.feeds; receipts && r.Socket != "" && feeds != nil && feeds.feeder.Reaches(r.runtime) {
+		cons.feed = newFeedSender(cons, r.Credit > 0)
+		options.Flusher = feeds
+		return
+	}
+	cons.session = newSessionSender(cons)
+	cons.session.sent.concurrency = min(r.Concurrency, cons.window)
+	if cons.session.sent.concurrent() {
 		options.GroupLimit = cons.window
+	}
+	if receipts {
+		cons.session.receipts = receiptModeFor(r.service.Resolver.Settings(from.Name))
 	}
 }
 

@@ -4,9 +4,11 @@
 //
 // [Service] is the entry point. It runs each client's requests in order on a serial task queue, which the code calls
 // the client's task queue. Only that queue changes the client's state and starts or stops its consumers. Service.mu
-// guards the table of clients. The broker calls consumer.Deliver from other goroutines, so consumer.mu guards a
-// consumer's deliveries and credit. Code that holds consumer.mu must not make broker calls that could deliver a
-// message.
+// guards the table of clients.
+//
+// A consumer's deliveries travel as messages (sessionSender) or in a feed (feedSender). The broker calls Deliver from
+// other goroutines, so sessionSender.mu or topicFeeds.mu guards the deliveries and the credit. Code that holds either
+// must not call the broker.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package native

@@ -12,41 +12,41 @@ import (
 // not overtake the retry.
 
 // follows returns the number of the delivery that the next one in a message's group must follow, or 0. mu is held.
-func (cons *consumer) follows(m *broker.Message) uint64 {
-	if !cons.recalls {
+func (s *sessionSender) follows(m *broker.Message) uint64 {
+	if !s.recalls {
 		return 0
 	}
-	return cons.sent.last(m)
+	return s.sent.last(m)
 }
 
 // takeFollowers takes back the later deliveries in the group of a failed delivery, and returns them in order. If the
 // failed delivery has a group, nothing more is delivered until the next grant.
-func (cons *consumer) takeFollowers(failed uint64) (followers []*broker.Delivery) {
-	cons.mu.Lock()
-	d := cons.sentDelivery(failed)
-	cons.mu.Unlock()
-	if d == nil || d.Message.Group == "" || !cons.recalls {
+func (s *sessionSender) takeFollowers(failed uint64) (followers []*broker.Delivery) {
+	s.mu.Lock()
+	d := s.sentDelivery(failed)
+	s.mu.Unlock()
+	if d == nil || d.Message.Group == "" || !s.recalls {
 		return nil
 	}
-	revoked := broker.Revoke(cons.source, math.MaxInt)
-	cons.mu.Lock()
-	defer cons.mu.Unlock()
-	cons.credit -= revoked
+	revoked := broker.Revoke(s.source, math.MaxInt)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.credit -= revoked
 	var numbers []uint64
-	for n, other := range cons.pending {
+	for n, other := range s.pending {
 		if n > failed && other.Message.Group == d.Message.Group {
 			numbers = append(numbers, n)
 		}
 	}
 	slices.Sort(numbers)
 	for _, n := range numbers {
-		if sent := cons.sentDelivery(n); sent != nil {
-			cons.sent.count(sent.Message, -1)
+		if sent := s.sentDelivery(n); sent != nil {
+			s.sent.count(sent.Message, -1)
 		}
-		followers = append(followers, cons.pending[n])
-		delete(cons.pending, n)
+		followers = append(followers, s.pending[n])
+		delete(s.pending, n)
 	}
-	cons.unsent = slices.DeleteFunc(cons.unsent, func(n uint64) bool { return cons.pending[n] == nil })
-	cons.sent.setLast(d.Message, 0) // an earlier one may still be unsettled
+	s.unsent = slices.DeleteFunc(s.unsent, func(n uint64) bool { return s.pending[n] == nil })
+	s.sent.setLast(d.Message, 0) // an earlier one may still be unsettled
 	return followers
 }

@@ -68,3 +68,31 @@ func (t *silenceTimer) stop() {
 	t.stopped = true
 	t.timer.Stop()
 }
+
+// A graceTimer runs a task when a client has been away for some time, not counting the time in which the node was too
+// busy to hear it. It is used only in the client's task queue.
+type graceTimer struct {
+	timer   *time.Timer
+	stopped bool
+}
+
+func (s *Service) afterGrace(client address.Address, since time.Time, length time.Duration, task func()) *graceTimer {
+	t := new(graceTimer)
+	check := func() {
+		left := length - time.Since(since) + s.graceExtension(since)
+		switch {
+		case t.stopped:
+		case left > 0:
+			t.timer.Reset(left)
+		default:
+			task()
+		}
+	}
+	t.timer = time.AfterFunc(length-time.Since(since), func() { s.schedule(client, check) })
+	return t
+}
+
+func (t *graceTimer) stop() {
+	t.stopped = true
+	t.timer.Stop()
+}

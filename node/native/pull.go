@@ -22,9 +22,9 @@ var errStaleEpoch = errors.New("the epoch is over: the node has restarted, or ha
 // A pull is the explicit credit of a consumer that another node runs for one of its clients. It is used only in the
 // client's task queue.
 type pull struct {
-	consumer *consumer
-	through  uint64 // the highest delivery number allowed
-	silence  *silenceTimer
+	sender  *sessionSender
+	through uint64 // the highest delivery number allowed
+	silence *silenceTimer
 }
 
 // flow serves a flow request.
@@ -36,29 +36,29 @@ func (r *request) flow() (answer message.DestinationAnswer, err error) {
 	switch {
 	case cons == nil || cons.epoch != r.Epoch:
 		return answer, errStaleEpoch
-	case cons.pull == nil || r.Flow == nil:
+	case cons.session == nil || cons.session.pull == nil || r.Flow == nil:
 		return answer, errors.New("flow needs the flow field, and a consumer that was started with pull")
 	}
-	cons.pull.apply(r.Flow)
-	return message.DestinationAnswer{Through: cons.pull.through}, nil
+	cons.session.pull.apply(r.Flow)
+	return message.DestinationAnswer{Through: cons.session.pull.through, Revision: cons.revision()}, nil
 }
 
 func (p *pull) apply(f *message.Flow) {
-	cons := p.consumer
+	s := p.sender
 	p.silence.reset(pullTimeout)
-	broker.Revoke(cons.source, math.MaxInt) // so that returned messages are redelivered in queue order
-	cons.mu.Lock()
+	broker.Revoke(s.source, math.MaxInt) // so that returned messages are redelivered in queue order
+	s.mu.Lock()
 	for _, n := range f.Decline {
-		if d := cons.pending[n]; d != nil {
+		if d := s.pending[n]; d != nil {
 			d.Decline()
 		}
 	}
 	for n, reason := range f.Reasons {
-		if d := cons.pending[n]; d != nil {
+		if d := s.pending[n]; d != nil {
 			d.Explain(reason)
 		}
 	}
-	cons.mu.Unlock()
+	s.mu.Unlock()
 	p.settle(f.TooLarge, func(d *broker.Delivery) { d.TooLarge(d.Reason()) })
 	p.settle(f.Accept, (*broker.Delivery).Accept)
 	p.settle(f.Reject, (*broker.Delivery).Reject)
@@ -71,14 +71,14 @@ func (p *pull) apply(f *message.Flow) {
 	p.settle(f.Release, func(d *broker.Delivery) { d.Return(false) })
 	p.grant()
 	if f.Drain {
-		broker.Drain(cons.source)
+		broker.Drain(s.source)
 		p.through = p.last()
 	}
 }
 
 func (p *pull) settle(numbers []uint64, outcome func(*broker.Delivery)) {
 	for _, n := range numbers {
-		d := p.consumer.take(n)
+		d := p.sender.take(n)
 		if d != nil {
 			outcome(d)
 		}
@@ -87,28 +87,28 @@ func (p *pull) settle(numbers []uint64, outcome func(*broker.Delivery)) {
 
 // close returns all deliveries in one step, so that other consumers get them in order.
 func (p *pull) close(released []uint64) {
-	cons := p.consumer
+	s := p.sender
 	slices.Sort(released)
-	cons.mu.Lock()
-	cons.unsent = nil
-	for n, d := range cons.pending {
+	s.mu.Lock()
+	s.unsent = nil
+	for n, d := range s.pending {
 		if _, found := slices.BinarySearch(released, n); found || n > p.through {
 			d.Unseen()
 		}
 	}
-	cons.mu.Unlock()
-	cons.client.drop(cons)
+	s.mu.Unlock()
+	s.client.drop(s.consumer)
 }
 
 // grant gives the broker credit for the deliveries up to number p.through. The consumer must have no credit left.
 func (p *pull) grant() {
 	if last := p.last(); p.through > last {
-		p.consumer.source.Grant(int(min(p.through-last, maxWindow)))
+		p.sender.source.Grant(int(min(p.through-last, maxWindow)))
 	}
 }
 
 func (p *pull) last() uint64 {
-	p.consumer.mu.Lock()
-	defer p.consumer.mu.Unlock()
-	return p.consumer.number
+	p.sender.mu.Lock()
+	defer p.sender.mu.Unlock()
+	return p.sender.number
 }

@@ -27,39 +27,39 @@ func receiptModeFor(s broker.Settings) receiptMode {
 }
 
 // mayBeLazy reports whether no other message will wait for the receipt of a delivery. mu is held.
-func (cons *consumer) mayBeLazy(d *broker.Delivery) bool {
-	few := len(cons.pending) <= min(cons.window/4, maxLazyMessages)
-	small := cons.sent.bytes+len(d.Message.Body) <= maxLazyBytes
-	return cons.receipts == lazyReceipts && few && small && !d.Again && !cons.service.Budget.Above(50)
+func (s *sessionSender) mayBeLazy(d *broker.Delivery) bool {
+	few := len(s.pending) <= min(s.window/4, maxLazyMessages)
+	small := s.sent.bytes+len(d.Message.Body) <= maxLazyBytes
+	return s.receipts == lazyReceipts && few && small && !d.Again && !s.service.Budget.Above(50)
 }
 
 // acceptByReceipt accepts a delivery, unless the client has returned it.
-func (cons *consumer) acceptByReceipt(number uint64) {
-	cons.settling.Lock()
-	defer cons.settling.Unlock()
-	d := cons.take(number)
+func (s *sessionSender) acceptByReceipt(number uint64) {
+	s.settling.Lock()
+	defer s.settling.Unlock()
+	d := s.take(number)
 	if d != nil {
 		d.Accept()
-		cons.grant()
+		s.grant()
 	}
 }
 
 // assumeReceipts accepts the sent deliveries of a consumer that its client closes. Their receipts may still be under
 // way, and the messages would otherwise be counted as dropped.
-func (cons *consumer) assumeReceipts() {
-	if cons.receipts == noReceipts {
+func (s *sessionSender) assumeReceipts() {
+	if s.receipts == noReceipts {
 		return
 	}
 	var sent []*broker.Delivery
-	cons.source.Suspend()
-	cons.mu.Lock()
-	for n := range cons.pending {
-		if d := cons.sentDelivery(n); d != nil {
+	s.source.Suspend()
+	s.mu.Lock()
+	for n := range s.pending {
+		if d := s.sentDelivery(n); d != nil {
 			sent = append(sent, d)
-			delete(cons.pending, n)
+			delete(s.pending, n)
 		}
 	}
-	cons.mu.Unlock()
+	s.mu.Unlock()
 	for _, d := range sent {
 		d.Accept()
 	}

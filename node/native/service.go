@@ -57,6 +57,7 @@ type Service struct {
 	Budget   *budget.Budget      // for waiting requests and deliveries in transit; may be nil
 	Sessions Sessions            // nil if no MQTT server uses the Broker
 
+	feeds         *topicFeeds // nil unless StartFeeds was called
 	notStored     journal.Warning
 	admin         broker.Admin             // the Broker; nil if it is not one
 	subscriptions broker.SubscriptionAdmin // the Broker; nil if it is not one
@@ -174,6 +175,10 @@ type plainRequest struct {
 	Page      any `json:"page"`
 	Passive   any `json:"passive"`
 	Receipts  any `json:"receipts"`
+	Socket    any `json:"socket"`
+	Progress  any `json:"progress"`
+	Confirms  any `json:"confirms"`
+	Revision  any `json:"revision"`
 }
 
 // withDestination resolves the request's destination and calls task. A request for another node waits in a separate
@@ -334,7 +339,7 @@ func (r *request) release() {
 	case r.Do == "leave":
 		if r.Life == "" || r.Life == c.runID { // a late leave must not end the client's next run
 			for _, closed := range c.consumers {
-				closed.assumeReceipts()
+				closed.sender().assumeReceipts()
 			}
 			r.service.leave(c)
 		}
@@ -342,7 +347,7 @@ func (r *request) release() {
 	case r.Do == "close":
 		c.close(cons, &r.DestinationRequest)
 	default:
-		cons.settle(r.Delivery, r.Do == "accept", r.Reason)
+		cons.acknowledge(&r.DestinationRequest)
 	}
 }
 

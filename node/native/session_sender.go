@@ -4,54 +4,32 @@ import (
 	"math"
 	"math/rand/v2"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hyroute/hyroute/node/broker"
-	"github.com/hyroute/hyroute/node/destinations"
-	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// consumer implements broker.Receiver. It sends each delivery to the client as a message, and the client settles the
-// delivery with a later request, or with the receipt for that message.
-type consumer struct {
-	service  *Service
-	client   *client
-	to       string
-	address  address.Address // to, parsed
-	lane     string
-	at       string
-	guard    *destinations.Guard
-	queue    broker.Queue
-	durable  bool
-	shared   bool        // other clients consume from the queue as well
-	closing  atomic.Bool // the consumer only waits for its last delivery to be settled
-	recalls  bool        // when a delivery fails, the later ones of its group are taken back
-	passive  bool        // see message.DestinationRequest
-	ofTopic  bool
+// A sessionSender sends each delivery to the client as a message. The client settles it with a later request, or with
+// the receipt for that message.
+type sessionSender struct {
+	*consumer
 	receipts receiptMode
-	window   int
 	pull     *pull // replaces window for another node's consumer
-	source   broker.Consumer
-	epoch    uint64        // distinguishes this consumer from earlier ones at the same address
-	release  func()        // frees its slot in the subscription limits
-	transit  atomic.Int64  // memory budget used by its deliveries in flight
-	posted   atomic.Int64  // encoded size of its deliveries in flight
-	inLane   *atomic.Int64 // like posted, for all consumers that share its lane
-
-	settling sync.Mutex // keeps a receipt from granting credit while a group is taken back; locked before mu
 
 	mu       sync.Mutex
 	number   uint64 // of the last delivery
 	pending  map[uint64]*broker.Delivery
-	unsent   []uint64 // the pending deliveries that have not been sent, in order
-	sent     workload // the pending deliveries that have been sent
-	lease    lease
+	unsent   []uint64    // the pending deliveries that have not been sent, in order
+	sent     workload    // the pending deliveries that have been sent
 	credit   int         // granted to the broker and not yet used; ignored with pull
 	granting bool        // a call of grant waits in the client's task queue
 	stalled  *time.Timer // retries the unsent deliveries when there was no room for them
+	outage   outage
+}
 
-	yieldingSince time.Time // see yield
+func newSessionSender(cons *consumer) *sessionSender {
+	// Numbering starts at random, so that a late acknowledgement for an earlier consumer matches nothing.
+	return &sessionSender{consumer: cons, number: cons.epoch, pending: map[uint64]*broker.Delivery{}}
 }
 
 // maxUnsettledBytes limits the unsettled bytes of a consumer, unless they are a single message, because a session's
@@ -62,152 +40,151 @@ const maxUnsettledBytes = 1 << 20
 // waits differ, so that the subscribers of a topic do not all try at once.
 const stallRetry = 250 * time.Millisecond
 
-// grant gives the broker credit for as many deliveries as the client has room for.
-func (cons *consumer) grant() {
-	cons.mu.Lock()
-	cons.granting = false
-	room := cons.window - len(cons.pending)
-	if len(cons.unsent) == 0 {
-		room = cons.sent.room(cons.window, len(cons.pending))
+// grant implements sender.
+func (s *sessionSender) grant() {
+	s.mu.Lock()
+	s.granting = false
+	room := s.window - len(s.pending)
+	if len(s.unsent) == 0 {
+		room = s.sent.room(s.window, len(s.pending))
 	}
-	more := max(room-cons.credit, 0)
-	cons.credit += more
-	cons.mu.Unlock()
-	if more > 0 && cons.pull == nil && !cons.closing.Load() {
-		cons.source.Grant(more)
+	if s.outage.holds {
+		room = 0
+	}
+	more := max(room-s.credit, 0)
+	s.credit += more
+	s.mu.Unlock()
+	if more > 0 && s.pull == nil && !s.closing.Load() {
+		s.source.Grant(more)
 	}
 }
 
 // grantLater schedules grant. It is for a caller that holds mu and therefore must not call the broker.
-func (cons *consumer) grantLater() {
-	if !cons.granting {
-		cons.granting = true
-		cons.service.schedule(cons.client.runtime, cons.grant)
+func (s *sessionSender) grantLater() {
+	if !s.granting {
+		s.granting = true
+		s.service.schedule(s.client.runtime, s.grant)
 	}
 }
 
-// stop ends the consumer and returns its messages to their queue.
-func (cons *consumer) stop() {
-	if cons.pull != nil {
-		cons.pull.silence.stop()
+// stop implements sender.
+func (s *sessionSender) stop() {
+	if s.pull != nil {
+		s.pull.silence.stop()
 	}
-	cons.source.Suspend()
-	cons.mu.Lock()
-	// callbacks in the runtime may keep x alive for a long time
-	cons.pending = nil
-	cons.unsent = nil
-	cons.mu.Unlock()
-	cons.source.Close()
-	cons.release()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	// Callbacks in the runtime may keep the sender alive for a long time.
+	s.pending = nil
+	s.unsent = nil
 }
 
 // Deliver implements broker.Receiver.
-func (cons *consumer) Deliver(d *broker.Delivery) {
-	cons.mu.Lock()
-	defer cons.mu.Unlock()
-	cons.credit--
-	if reason := cons.tooLargeReason(d); reason != "" {
-		cons.service.schedule(cons.client.runtime, func() { cons.skipTooLarge(d, reason) })
+func (s *sessionSender) Deliver(d *broker.Delivery) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.credit--
+	if reason := s.tooLargeReason(d); reason != "" {
+		s.service.schedule(s.client.runtime, func() { s.skipTooLarge(d, reason) })
 		return
 	}
-	if len(cons.pending) == 0 && cons.shared {
-		cons.lease.startHolding()
+	if len(s.pending) == 0 && s.shared {
+		s.lease.startHolding()
 	}
-	cons.number++
-	cons.pending[cons.number] = d
-	cons.unsent = append(cons.unsent, cons.number)
-	if len(cons.unsent) == 1 { // otherwise the first is still waiting for room
-		cons.send()
+	s.number++
+	s.pending[s.number] = d
+	s.unsent = append(s.unsent, s.number)
+	if len(s.unsent) == 1 { // otherwise the first is still waiting for room
+		s.send()
 	}
 }
 
 // skipTooLarge returns a delivery that is too large to the broker, and grants credit for another one.
-func (cons *consumer) skipTooLarge(d *broker.Delivery, reason string) {
+func (s *sessionSender) skipTooLarge(d *broker.Delivery, reason string) {
 	d.TooLarge(reason)
-	if cons.pull == nil {
-		cons.grant()
+	if s.pull == nil {
+		s.grant()
 		return
 	}
-	broker.Revoke(cons.source, math.MaxInt) // a flow may have renewed the credit meanwhile
-	cons.pull.grant()
+	broker.Revoke(s.source, math.MaxInt) // a flow may have renewed the credit meanwhile
+	s.pull.grant()
 }
 
 // send transmits the unsent deliveries that the client has room for. mu is held, which keeps them in order.
-func (cons *consumer) send() {
-	for len(cons.unsent) > 0 {
-		n := cons.unsent[0]
-		d := cons.pending[n]
-		full := cons.sent.bytes > 0 && cons.sent.bytes+len(d.Message.Body) > maxUnsettledBytes
-		if cons.pull == nil && full && !cons.sent.hasIdleHandler() {
-			return
-		}
-		if !cons.transmit(n, d) {
-			if cons.stalled == nil {
-				cons.stalled = time.AfterFunc(stallRetry-rand.N(stallRetry/2), cons.retry)
-			}
-			return
-		}
-		cons.sent.count(d.Message, 1)
-		cons.sent.setLast(d.Message, n)
-		cons.unsent = cons.unsent[1:]
+func (s *sessionSender) send() {
+	caughtUp := s.resend()
+	if !caughtUp {
+		return
 	}
-	if cons.sent.hasIdleHandler() && len(cons.pending) > cons.sent.runnable && cons.credit <= cons.window/2 {
-		cons.grantLater() // for the messages that wait behind others of their group
+	for len(s.unsent) > 0 {
+		n := s.unsent[0]
+		d := s.pending[n]
+		full := s.sent.bytes > 0 && s.sent.bytes+len(d.Message.Body) > maxUnsettledBytes
+		if s.pull == nil && full && !s.sent.hasIdleHandler() {
+			return
+		}
+		posted := s.transmit(transmission{number: n, follows: s.follows(d.Message)}, d)
+		if !posted {
+			s.retryLater()
+			return
+		}
+		s.sent.count(d.Message, 1)
+		s.sent.setLast(d.Message, n)
+		s.unsent = s.unsent[1:]
+	}
+	if s.sent.hasIdleHandler() && len(s.pending) > s.sent.runnable && s.credit <= s.window/2 {
+		s.grantLater() // for the messages that wait behind others of their group
+	}
+}
+
+func (s *sessionSender) retryLater() {
+	if s.stalled == nil {
+		s.stalled = time.AfterFunc(stallRetry-rand.N(stallRetry/2), s.retry)
 	}
 }
 
 // retry sends the deliveries that were held back for lack of memory budget or room in the runtime.
-func (cons *consumer) retry() {
-	cons.mu.Lock()
-	defer cons.mu.Unlock()
-	if cons.stalled != nil {
-		cons.stalled.Stop()
-		cons.stalled = nil
-		cons.send()
-	}
-}
-
-// Ended implements broker.EndReceiver. The client learns the cause when it renews the consumer.
-func (cons *consumer) Ended(error) { cons.service.schedule(cons.client.runtime, cons.lost) }
-
-// lost closes a consumer that has ended or cannot be reached. The client's next renewal starts a new one.
-func (cons *consumer) lost() {
-	if !cons.closing.Load() {
-		cons.client.revoke(cons)
+func (s *sessionSender) retry() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stalled != nil {
+		s.stalled.Stop()
+		s.stalled = nil
+		s.send()
 	}
 }
 
 // sentDelivery returns a delivery that the client has and has not settled, or nil. mu is held.
-func (cons *consumer) sentDelivery(n uint64) *broker.Delivery {
-	if len(cons.unsent) > 0 && n >= cons.unsent[0] {
+func (s *sessionSender) sentDelivery(n uint64) *broker.Delivery {
+	if len(s.unsent) > 0 && n >= s.unsent[0] {
 		return nil
 	}
-	return cons.pending[n]
+	return s.pending[n]
 }
 
 // take removes and returns a sent, unsettled delivery, or returns nil. It then sends the deliveries that have room.
-func (cons *consumer) take(n uint64) *broker.Delivery {
-	cons.mu.Lock()
-	defer cons.mu.Unlock()
-	d := cons.sentDelivery(n)
+func (s *sessionSender) take(n uint64) *broker.Delivery {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	d := s.sentDelivery(n)
 	if d == nil {
 		return nil
 	}
-	delete(cons.pending, n)
-	cons.sent.count(d.Message, -1)
-	cons.send()
+	delete(s.pending, n)
+	s.sent.count(d.Message, -1)
+	s.send()
 	return d
 }
 
-// settle accepts a delivery if the client handled it, and otherwise returns it for redelivery.
-func (cons *consumer) settle(n uint64, handled bool, reason string) {
-	cons.settling.Lock()
-	defer cons.settling.Unlock()
+// settle implements sender.
+func (s *sessionSender) settle(n uint64, handled bool, reason string) {
+	s.settling.Lock()
+	defer s.settling.Unlock()
 	var followers []*broker.Delivery
 	if !handled {
-		followers = cons.takeFollowers(n)
+		followers = s.takeFollowers(n)
 	}
-	d := cons.take(n)
+	d := s.take(n)
 	if d == nil {
 		return
 	}
@@ -220,52 +197,58 @@ func (cons *consumer) settle(n uint64, handled bool, reason string) {
 			follower.Return(false)
 		}
 	}
-	if cons.closing.Load() {
-		cons.client.drop(cons)
+	if s.closing.Load() {
+		s.client.drop(s.consumer)
 	} else {
-		cons.grant()
+		s.grant()
 	}
 }
 
-// pause suspends the consumer of a shared queue while its client is away, so that other consumers get the messages.
-func (cons *consumer) pause() {
-	if cons.shared {
-		cons.source.Suspend()
+// pause implements sender. The messages of a shared queue go to other consumers meanwhile.
+func (s *sessionSender) pause() {
+	if s.shared {
+		s.source.Suspend()
+	} else if s.plain {
+		s.beginOutage()
 	}
 }
 
-func (cons *consumer) resume() {
-	if !cons.shared || cons.closing.Load() {
+// resume implements sender.
+func (s *sessionSender) resume(parked bool) {
+	if s.plain {
+		s.endOutage(parked)
+	}
+	if !s.shared || s.closing.Load() {
 		return
 	}
-	cons.source.Resume(cons)
-	if cons.pull != nil {
-		cons.pull.grant()
+	s.source.Resume(s)
+	if s.pull != nil {
+		s.pull.grant()
 		return
 	}
-	cons.mu.Lock()
-	cons.credit = 0
-	cons.mu.Unlock()
-	cons.grant()
+	s.mu.Lock()
+	s.credit = 0
+	s.mu.Unlock()
+	s.grant()
 }
 
 // keep starts closing the consumer: it stops new deliveries, and returns all pending ones except number n, which the
 // client is still processing. It reports whether that delivery is still pending.
-func (cons *consumer) keep(n uint64) bool {
-	cons.closing.Store(true)
-	cons.source.Suspend()
-	cons.mu.Lock()
-	rest := cons.pending
-	cons.pending = map[uint64]*broker.Delivery{}
-	cons.unsent = nil
-	cons.sent = workload{}
+func (s *sessionSender) keep(n uint64) bool {
+	s.closing.Store(true)
+	s.source.Suspend()
+	s.mu.Lock()
+	rest := s.pending
+	s.pending = map[uint64]*broker.Delivery{}
+	s.unsent = nil
+	s.sent = workload{}
 	if kept := rest[n]; kept != nil {
-		cons.pending[n] = kept
-		cons.sent.count(kept.Message, 1)
+		s.pending[n] = kept
+		s.sent.count(kept.Message, 1)
 		delete(rest, n)
 	}
-	left := len(cons.pending)
-	cons.mu.Unlock()
+	left := len(s.pending)
+	s.mu.Unlock()
 	for _, d := range rest {
 		d.Return(false)
 	}

@@ -80,6 +80,7 @@ func connectNative(
 		r.Close()
 		return nil, fmt.Errorf("start the queue service: %w", err)
 	}
+	n.service.StartFeeds(r.Done(), s.node.Feeds(), s.windows)
 	n.stopWatching = s.node.WatchRuns(n.connectionChanged)
 	return n, nil
 }

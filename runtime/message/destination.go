@@ -51,6 +51,13 @@ type DestinationRequest struct {
 	Passive bool `json:"passive,omitempty"`
 	// Receipts, for consume, says that the client's session acknowledges a delivery only after its handler has returned.
 	Receipts bool `json:"receipts,omitempty"`
+	// Socket, for consume, asks for a feed on the socket: "encrypted" or "plain".
+	Socket string `json:"socket,omitempty"`
+	// Progress, for consume and accept, is the client's position in that feed.
+	Progress *FeedProgress `json:"progress,omitempty"`
+	// Confirms, for consume, says that the client confirms DestinationAnswer.Missed by an accept with its Revision.
+	Confirms bool   `json:"confirms,omitempty"`
+	Revision uint64 `json:"revision,omitempty"`
 
 	Delay    int64    `json:"delay,omitempty"`     // for SendExtended: ms before the message may be delivered
 	Selector string   `json:"selector,omitempty"`  // for ConsumeExtended and browse
@@ -60,6 +67,13 @@ type DestinationRequest struct {
 	Pull     *Pull    `json:"pull,omitempty"`
 	Flow     *Flow    `json:"flow,omitempty"`
 	Page     *Page    `json:"page,omitempty"` // for list and subscriptions; nil asks for all rows at once
+}
+
+// FeedProgress is a consumer's position in its feed.
+type FeedProgress struct {
+	Stream  uint64 `json:"stream"`
+	Next    uint64 `json:"next"`    // the index of the first packet that has not arrived
+	Handled uint64 `json:"handled"` // the delivery up to which all are handled
 }
 
 // A Page selects rows of a listing. Nodes before 0.4.0 ignore it, and answer without Count.
@@ -104,8 +118,11 @@ type DestinationAnswer struct {
 	Lease int64 `json:"lease,omitempty"`
 	// Age, in the answer to consume, is the time in ms since the consumer's epoch began.
 	Age int64 `json:"age,omitempty"`
-	// Revision, in the answer to consume, changes whenever a subscription may have missed messages. 0 means no change.
+	// Revision, in the answer to consume or flow, changes whenever a subscription may have missed messages. 0 means no
+	// change.
 	Revision uint64 `json:"revision,omitempty"`
+	// Missed says that no run of the client has confirmed a durable subscription's latest loss.
+	Missed bool `json:"missed,omitempty"`
 	// Count is how many messages were purged or requeued, or for peek how many are waiting. For a Page, it
 	// is the number of rows on all pages.
 	Count int `json:"count,omitempty"`

@@ -10,7 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hyroute/hyroute/host/internal/feed"
 	"github.com/hyroute/hyroute/host/internal/layer"
+	"github.com/hyroute/hyroute/internal/feedwire"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -55,6 +57,8 @@ type Consumer struct {
 	ctx      context.Context // ends when no more handlers may start
 	stop     context.CancelFunc
 	returns  returnedGroups
+	seen     seenDeliveries
+	feed     *topicFeed // nil without receipts
 	closed   sync.Once
 	closing  atomic.Bool
 	running  map[uint64]bool // deliveries being handled; guarded by Client.work
@@ -85,6 +89,10 @@ func (cl *Client) Consume(ctx context.Context, at address.Destination, handler H
 		return nil, err
 	}
 	cl.holds.Store(true)
+	c.ctx, c.stop = context.WithCancel(ctx)
+	if c.receipts {
+		c.feed = newTopicFeed(c)
+	}
 	c.lease = newLease(cl.port, func(ctx context.Context) (message.DestinationAnswer, error) {
 		return c.attach(ctx, at, o)
 	})
@@ -98,11 +106,11 @@ func (cl *Client) Consume(ctx context.Context, at address.Destination, handler H
 			cl.port.Send(cl.outgoing(&message.DestinationRequest{Do: "close", To: c.endpoint.Address()}, nil),
 				func(error) {})
 		}
+		c.stop()
 		stopWatching()
 		c.endpoint.Close()
 		return nil, err
 	}
-	c.ctx, c.stop = context.WithCancel(ctx)
 	if o.Concurrency > 1 {
 		c.workers = newWorkerPool(o.Concurrency)
 	}
@@ -115,6 +123,9 @@ func (cl *Client) Consume(ctx context.Context, at address.Destination, handler H
 	context.AfterFunc(c.ctx, func() {
 		detach()
 		stopWatching()
+		if c.feed != nil {
+			c.feed.Close()
+		}
 		c.contextEnded()
 	})
 	return c, nil
@@ -129,7 +140,11 @@ func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options
 		request := &message.DestinationRequest{
 			Do: "consume", At: at.String(), To: c.endpoint.Address(), Life: c.client.port.Self().Run,
 			Durable: o.Durable, Credit: o.Credit, Priority: o.Priority, Concurrency: max(o.Concurrency, 1),
-			Passive: true, Receipts: c.receipts,
+			Passive: true, Receipts: c.receipts, Confirms: o.Durable != "",
+		}
+		if c.feed != nil {
+			request.Socket = feed.Mode(c.client.port)
+			request.Progress = c.feed.progress.current()
 		}
 		if o.Selector != "" {
 			request.Do = message.ConsumeExtended
@@ -153,10 +168,29 @@ func (c *Consumer) checkRevision(at address.Destination, answer *message.Destina
 		revision = answer.Epoch // compat(0.6.0)
 	}
 	isFirst := c.lease.term.Load() == nil
-	if !isFirst && revision != 0 && revision != c.revision {
+	if (answer.Missed || !isFirst) && revision != 0 && revision != c.revision {
 		c.client.port.Warn(&Missed{Topic: at.String()})
 	}
 	c.revision = revision
+	if answer.Missed {
+		c.notify(&message.DestinationRequest{Revision: revision}, func() {}) // if it fails, the next run is told again
+	}
+}
+
+// notify sends an accept that a closing runtime need not wait for.
+func (c *Consumer) notify(request *message.DestinationRequest, failed func()) {
+	if c.ctx.Err() != nil {
+		return
+	}
+	request.Do = "accept"
+	request.To = c.endpoint.Address()
+	m := c.client.outgoing(request, nil)
+	m.Until = c.client.consuming
+	c.client.port.Send(m, func(err error) {
+		if err != nil {
+			go failed()
+		}
+	})
 }
 
 // renew repeats the consume request, and reports each refusal once.
@@ -194,7 +228,19 @@ func (c *Consumer) receive(m *layer.Incoming) {
 	if m.From != c.client.service() {
 		return // only the node is trusted to state the sender's user
 	}
+	if c.feed != nil {
+		header, records, isPacket := feedwire.ReadSessionPacket(m.Body)
+		if isPacket {
+			c.feed.Receive(header, records)
+			return
+		}
+		c.feed.drain()
+	}
 	head, body, err := readDelivery(m.Body)
+	isNew := c.seen.add(&head)
+	if !isNew {
+		return
+	}
 	if c.workers == nil {
 		c.handle(&head, body, err)
 	} else {

@@ -88,7 +88,6 @@ func (h *Hub) Open(runtime address.Address, encrypted bool, listener Listener) *
 		f.Key = make([]byte, feedwire.KeySize)
 		cryptorand.Read(f.Key) // never fails
 	}
-	f.cipher, _ = feedwire.NewCipher(f.Key) // the size is right
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	// The number is random because a runtime may have feeds from several nodes.
@@ -129,6 +128,9 @@ func (h *Hub) Send(packets []Packet) {
 	for _, p := range packets {
 		if p.To.Socket == nil {
 			continue
+		}
+		if p.Feed.cipher == nil { // an idle feed saves its memory
+			p.Feed.cipher, _ = feedwire.NewCipher(p.Feed.Key) // the size is right
 		}
 		header := feedwire.Header{Feed: p.Feed.Number, Index: p.Index, Prompt: p.Prompt}
 		written := h.write(p.To.Socket, p.Feed.cipher, header, p.Records)

@@ -32,7 +32,8 @@ type consumer struct {
 
 	// outlet.mu guards the following fields.
 	epoch       uint64
-	losses      broker.Losses // revised with each epoch
+	losses      broker.Losses // revised with each epoch, and with each of the peer's revisions
+	revision    uint64        // the peer's
 	received    uint64        // the number of the latest delivery
 	promised    uint64        // after a drain: the number of the last delivery that the peer sent
 	exhausted   bool          // the latest drain left credit unused
@@ -82,6 +83,7 @@ func (c *consumer) attach() error {
 		}
 		c.epoch = answer.Epoch
 		c.losses.Revise()
+		c.revision = answer.Revision
 		c.received = answer.Epoch
 		c.promised = 0
 		c.exhausted = false
@@ -164,6 +166,10 @@ func (c *consumer) note(f *message.Flow, answer message.DestinationAnswer, err e
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.unreachable = err != nil
+	if answer.Revision != 0 && answer.Revision != c.revision {
+		c.revision = answer.Revision
+		c.losses.Revise()
+	}
 	if c.unreachable {
 		c.finishDrain()
 		c.exhausted = false

@@ -10,6 +10,7 @@ import (
 type Feed struct {
 	feeder     *Feeder
 	source     Source
+	stream     uint64
 	connection *Connection
 	socket     socketPath
 	key        key

@@ -1,7 +1,7 @@
 package feed
 
 import (
-	"context"
+	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -80,6 +80,7 @@ func NewFeeder(o Options) *Feeder {
 func (f *Feeder) Open(source Source, runtime address.Address, mode string) *Feed {
 	feed := &Feed{feeder: f, source: source, connection: f.options.Connections.join(f.options.Hub, runtime)}
 	feed.socket.feed = feed
+	feed.stream = 1 + rand.Uint64N(feedwire.MaxNumber)
 	feed.connection.Refresh()
 	if f.options.Hub != nil && (mode == feedwire.Encrypted || mode == feedwire.Plain) {
 		feed.key.mode = mode
@@ -109,12 +110,12 @@ func (f *Feeder) after(delay time.Duration, action func()) *time.Timer {
 	return time.AfterFunc(delay, func() { f.options.Locked(action) })
 }
 
-// Run sends rounds until ctx ends.
-func (f *Feeder) Run(ctx context.Context) {
+// Run sends rounds until done is closed.
+func (f *Feeder) Run(done <-chan struct{}) {
 	for {
 		select {
 		case <-f.wake:
-		case <-ctx.Done():
+		case <-done:
 			return
 		}
 		f.posting.Lock()

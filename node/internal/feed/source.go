@@ -69,7 +69,11 @@ func (p *Packet) Feed() *Feed { return p.feed }
 
 // AppendTo appends the packet's records to its head.
 func (p *Packet) AppendTo(head []byte) []byte {
-	data := slices.Grow(head, p.Size)
+	size := 0
+	for _, record := range p.Records {
+		size += len(record)
+	}
+	data := slices.Grow(head, size)
 	for _, record := range p.Records {
 		data = append(data, record...)
 	}

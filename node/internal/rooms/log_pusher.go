@@ -8,6 +8,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/roomwire"
+	"github.com/hyroute/hyroute/node/internal/feed"
 	"github.com/hyroute/hyroute/node/internal/sessioncost"
 	"github.com/hyroute/hyroute/runtime/address"
 )
@@ -15,24 +16,34 @@ import (
 const streamCost = 1 << 10 // bytes charged for a logStream
 
 // A logPusher keeps the readers to which the node pushes pages (docs/internals/room-log-protocol.md#pushes). A reader
-// that is current has no goroutine and no timer.
+// that is current has no goroutine.
 type logPusher struct {
 	service *logService
 	runtime *host.Runtime
 	recheck func(address.Address)
 	charged sessioncost.Subscribers
+	feeder  *feed.Feeder
 
-	// mu is taken under the locks of the store and the node, and on the runtime's loop.
+	// mu is taken under the store's lock, and on the runtime's loop.
 	mu        sync.Mutex
 	byRuntime map[address.Address]map[uint64]*logStream // then by LogRequest.Reader
 	byRoom    map[string]map[*logStream]bool
+	reads     map[string]*sharedRead // by room
 }
 
-func newLogPusher(s *logService, runtime *host.Runtime, recheck func(address.Address)) *logPusher {
-	return &logPusher{
-		service: s, runtime: runtime, recheck: recheck,
+func newLogPusher(s *logService, runtime *host.Runtime, o Options) *logPusher {
+	p := &logPusher{
+		service: s, runtime: runtime, recheck: o.Recheck, reads: map[string]*sharedRead{},
 		byRuntime: map[address.Address]map[uint64]*logStream{}, byRoom: map[string]map[*logStream]bool{},
 	}
+	p.feeder = feed.NewFeeder(feed.Options{Locked: p.locked, Hub: o.Feeds, Connections: o.Connections})
+	return p
+}
+
+func (p *logPusher) locked(action func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	action()
 }
 
 // start serves a read that asks for pushes. It replaces the reader's earlier stream, unless the read only checks that.
@@ -61,6 +72,10 @@ func (p *logPusher) start(c *logCall) error {
 	defer p.mu.Unlock()
 	addNested(p.byRuntime, x.runtime, x.reader, x)
 	addNested(p.byRoom, x.room, x, true)
+	if c.Follow && c.Until == 0 && c.Socket != "" && p.feeder.Reaches(x.runtime) {
+		x.feed = &logFeed{stream: x, to: c.Sender}
+		x.feed.Feed = p.feeder.Open(x.feed, x.runtime, c.Socket)
+	}
 	p.advance(x)
 	return nil
 }
@@ -82,11 +97,13 @@ func (p *logPusher) reserve(c *logCall) (release func(), err error) {
 func (p *logPusher) resume(c *logCall) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.feeder.Settle() // a disconnect that precedes the request
 	x := p.byRuntime[c.runtime][c.Reader]
 	if x == nil || c.Next < x.first || c.Next > x.next {
 		return false
 	}
 	x.away = false
+	x.follow(c.Socket)
 	p.advance(x)
 	return true
 }
@@ -121,12 +138,13 @@ func (p *logPusher) connectionChanged(runtime address.Address, connected bool) {
 	if connected {
 		return
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, x := range p.byRuntime[runtime] {
-		x.away = true
-		p.advance(x)
-	}
+	p.feeder.Later(func() { // the caller holds a lock of the node, which feeds take under mu
+		for _, x := range p.byRuntime[runtime] {
+			x.away = true
+			x.follow("")
+			p.advance(x)
+		}
+	})
 }
 
 func (p *logPusher) close() {
@@ -158,8 +176,23 @@ func (p *logPusher) advance(x *logStream) {
 	case x.due:
 		x.due = false
 		x.busy = true
-		go x.sendPage()
+		p.beginPage(x)
 	}
+}
+
+// beginPage has a stream's next page read. mu is held.
+func (p *logPusher) beginPage(x *logStream) {
+	if x.feed == nil || !x.current {
+		go x.sendPage()
+		return
+	}
+	r := p.reads[x.room]
+	if r == nil {
+		r = &sharedRead{pusher: p, room: x.room}
+		p.reads[x.room] = r
+		go r.run()
+	}
+	r.due = append(r.due, x)
 }
 
 // lose ends a stream one of whose pages was not delivered, and makes its reader ask again. mu is held.
@@ -179,6 +212,9 @@ func (p *logPusher) remove(x *logStream) {
 	deleteNested(p.byRuntime, x.runtime, x.reader)
 	deleteNested(p.byRoom, x.room, x)
 	x.release()
+	if x.feed != nil {
+		x.feed.close()
+	}
 }
 
 func addNested[Outer, Inner comparable, V any](all map[Outer]map[Inner]V, outer Outer, inner Inner, value V) {

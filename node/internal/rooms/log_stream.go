@@ -20,19 +20,22 @@ type logStream struct {
 	room    string
 	reader  uint64
 	from    string
-	first   uint64 // the number of the first page
+	first   uint64   // the number of the first page
+	feed    *logFeed // nil unless the reader follows the log, and can take a feed
 
-	// These fields belong to sendPage, which runs once at a time.
-	call    *logCall            // nil once the first page has answered it
-	request roomwire.LogRequest // for the next page
-	told    logState
+	// These fields belong to sendPage or a sharedRead, whichever has made the stream busy.
+	call      *logCall            // nil once the first page has answered it
+	request   roomwire.LogRequest // for the next page
+	told      logState
+	permitted permissionBasis // of the last check that has passed
 
 	// logPusher.mu guards these fields.
-	next      uint64 // the number of the next page; only sendPage changes it
+	next      uint64 // the number of the next page; changed only while busy
 	due       bool   // the log may have more for the reader
-	busy      bool   // a page is being read, or waits in the session's queue
+	busy      bool   // a page is being read, or waits in the session's queue or the feed
 	unsettled int    // bytes of the pages whose delivery is open
 	away      bool   // the reader has not asked since its socket ended
+	current   bool   // the last page has reached the log's end
 	finished  bool
 	removed   bool
 }
@@ -45,10 +48,47 @@ type logState struct {
 	trimmed   uint64
 }
 
+func stateOf(page *roomwire.LogAnswer) logState {
+	return logState{page.Info, page.Unchecked, page.Reached, page.Trimmed}
+}
+
+// follow moves the feed to the reader's connection. logPusher.mu is held.
+func (x *logStream) follow(socketMode string) {
+	if x.feed != nil {
+		x.feed.Connection().Refresh()
+		x.feed.Follow(socketMode)
+	}
+}
+
+// checkPermission reports whether the reader may still read.
+func (x *logStream) checkPermission() bool {
+	g := x.pusher.service.gate
+	basis := g.basisOf(x.runtime)
+	if basis.login == nil || basis != x.permitted && g.mayRead(basis.login, x.room) != nil {
+		return false
+	}
+	x.permitted = basis
+	return true
+}
+
+// takeShared sends a page in the feed, unless it says nothing new. logPusher.mu is held.
+func (x *logStream) takeShared(page *sharedPage) {
+	if page.state == x.told {
+		x.busy = false
+		x.pusher.advance(x)
+		return
+	}
+	x.told = page.state
+	x.request.LogPosition = roomwire.LogPosition{Run: page.run, Index: page.state.reached}
+	x.current = page.atEnd
+	x.due = x.due || !x.current
+	x.feed.add(page)
+}
+
 func (x *logStream) sendPage() {
 	service := x.pusher.service
 	page, err := service.readStored(x.runtime, &x.request)
-	state := logState{page.Info, page.Unchecked, page.Reached, page.Trimmed}
+	state := stateOf(&page.LogAnswer)
 	switch {
 	case err != nil && x.call != nil:
 		x.call.reply(roomwire.LogAnswer{}, nil, err)
@@ -97,7 +137,8 @@ func (x *logStream) post(page storedPage, continues bool) {
 		x.next++
 		x.unsettled += len(value)
 		x.finished = !continues
-		x.due = x.due || page.Reached < page.End
+		x.current = page.Reached >= page.End
+		x.due = x.due || !x.current
 		options.Lazy = x.unsettled <= maxLazyBytes
 	})
 	if call := x.call; call != nil {

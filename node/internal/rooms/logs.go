@@ -48,7 +48,8 @@ func StartLogs(runtime *host.Runtime, store *roomlog.Store, o Options) error {
 	s := &logService{store: store, gate: newGate(o), budget: o.Budget, feeds: o.Feeds, ctx: ctx}
 	s.held = map[address.Address]int{}
 	s.waiting = map[string]chan struct{}{}
-	s.pusher = newLogPusher(s, runtime, o.Recheck)
+	s.pusher = newLogPusher(s, runtime, o)
+	go s.pusher.feeder.Run(ctx.Done())
 	store.SetFollowers(s.pusher)
 	context.AfterFunc(ctx, o.WatchConnections(s.pusher.connectionChanged))
 	context.AfterFunc(ctx, s.pusher.close)
@@ -278,9 +279,14 @@ func (s *logService) readStored(runtime address.Address, q *roomwire.LogRequest)
 	if refusal := s.mayStillRead(runtime, q.Room); refusal != nil {
 		err = refusal
 	}
+	return page, errors.Join(s.sync(), err)
+}
+
+// sync waits until all that has been read is stored.
+func (s *logService) sync() error {
 	stored := make(chan error, 1)
 	s.store.AfterSync(func(failure error) { stored <- failure })
-	return page, errors.Join(<-stored, err)
+	return <-stored
 }
 
 // mayStillRead checks a reader's permission again, since it may have ended during a wait.

@@ -130,7 +130,7 @@ func newService(runtime *host.Runtime, at string, o Options) (*Service, error) {
 		unwatch()
 		s.release()
 	})
-	s.tasks.Go(func() { s.feeder.Run(ctx) })
+	s.tasks.Go(func() { s.feeder.Run(ctx.Done()) })
 	s.tasks.Go(func() {
 		for ticks := time.Tick(reviewInterval); ctx.Err() == nil; {
 			select {

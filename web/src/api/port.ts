@@ -165,7 +165,7 @@ export class RuntimePort implements Port {
   listenToFeed(feed: number, hexKey: unknown, apply: FeedReceiver): (() => void) | undefined {
     const key = typeof hexKey === "string" ? fromHex(hexKey) : undefined;
     if (!key && this.feedMode() === "encrypted") return undefined;
-    return this.#options.relay()?.feeds.listen(feed, key, (index, records) => !this.hasPolicy && apply(index, records));
+    return this.#options.relay()?.feeds.listen(feed, key, (...packet) => !this.hasPolicy && apply(...packet));
   }
 
   request(message: Outgoing): Promise<Incoming> {

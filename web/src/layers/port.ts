@@ -125,13 +125,13 @@ export interface Port {
   /** How the runtime takes feeds that the node writes straight to the socket. Undefined while it takes none. */
   feedMode?(): "encrypted" | "plain" | undefined;
   /**
-   * Passes the packets of such a feed to `apply`, which returns false for one that it cannot use. `key` is in hex.
-   * Returns a function that stops it.
+   * Passes the packets of such a feed to `apply`, which returns false for one that it cannot use, or a promise that
+   * its report waits for. `key` is in hex. Returns a function that stops it.
    */
   listenToFeed?(
     feed: number,
     key: unknown,
-    apply: (index: number, records: Bytes) => boolean,
+    apply: (index: number, records: Bytes, prompt: boolean) => boolean | Promise<void>,
   ): (() => void) | undefined;
   /** One try, posted at once. A status from 400 is an error whose `cause` is the answer. */
   request(message: Outgoing): Promise<Incoming>;

@@ -1,15 +1,14 @@
-import type { Bytes } from "../../base/bytes.ts";
-import type { Port } from "../port.ts";
-import type { WelcomeEvent } from "./wire.ts";
+import type { Bytes } from "../base/bytes.ts";
+import type { Port } from "./port.ts";
 
-// A node replaces the key after an hour, unless the member is offline or the node has version 0.5.0. compat(0.5.0)
+// A node ends the key after an hour, unless it has version 0.5.0. compat(0.5.0)
 const maxKeyAge = 2 * 3_600_000;
 
 export interface SocketFeedHooks {
-  /** Applies a packet. Returns false if it is unreadable or out of sequence. */
-  receive(index: number, records: Bytes): boolean;
+  /** Applies a packet. See `Port.listenToFeed`. */
+  receive(index: number, records: Bytes, prompt: boolean): boolean | Promise<void>;
   /** The key was too old, so the node must use the session until it has sent a new one. */
-  keyDeleted(): void;
+  keyDeleted?(): void;
 }
 
 /** Listens to the feed on the socket that the latest welcome has offered, and limits the age of its key. */
@@ -25,7 +24,7 @@ export class SocketFeed {
   }
 
   /** Ends the previous feed, and begins the one that a welcome offers. */
-  replace({ feed, key }: WelcomeEvent): void {
+  replace({ feed, key }: { feed?: number | undefined; key?: unknown }): void {
     this.stop();
     if (!feed) return;
     this.#stopListening = this.#port.listenToFeed?.(feed, key, this.#hooks.receive);
@@ -40,6 +39,6 @@ export class SocketFeed {
 
   #deleteKey(): void {
     this.stop();
-    this.#hooks.keyDeleted();
+    this.#hooks.keyDeleted?.();
   }
 }

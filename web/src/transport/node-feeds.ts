@@ -1,4 +1,4 @@
-// The packets of room feeds that the node writes straight to the socket (docs/internals/room-protocol.md).
+// The packets of feeds that the node writes straight to the socket (docs/internals/feeds.md).
 import type { Bytes } from "../base/bytes.ts";
 import { after } from "../base/clock.ts";
 import { readVarint } from "../base/frame.ts";
@@ -8,7 +8,7 @@ import { OrderedQueue } from "./encryption/ordered-queue.ts";
 /** The first byte of a FEED envelope. */
 export const feedKind = 4;
 
-// How long a member may wait before it reports a packet that is not prompt.
+// How long a client may wait before it reports a packet that is not prompt.
 const reportDelay = 1000;
 // Far above the node's window, so only a faulty node reaches it.
 const maxDecrypting = 4 << 20;
@@ -17,8 +17,8 @@ const nonceSize = 12;
 const nonce = new Uint8Array(nonceSize);
 const nonceView = new DataView(nonce.buffer);
 
-/** Applies the records of a packet. Returns false if they are unreadable or out of sequence. */
-export type FeedReceiver = (index: number, records: Bytes) => boolean;
+/** Applies the records of a packet. Returns false if it cannot use them, or a promise that the report waits for. */
+export type FeedReceiver = (index: number, records: Bytes, prompt: boolean) => boolean | Promise<void>;
 
 /** Sends an envelope back on the socket of a packet, unless that has ended. */
 type Report = (envelope: Bytes) => void;
@@ -52,7 +52,7 @@ export class NodeFeeds {
   }
 }
 
-/** Decrypts the packets of one membership, and reports the member's position. */
+/** Decrypts the packets of one feed, and reports the client's position. */
 class Feed {
   readonly #queue = new OrderedQueue();
   #receiver: FeedReceiver | undefined;
@@ -101,8 +101,9 @@ class Feed {
 
   #apply(packet: Packet, records: Bytes, report: Report): void {
     try {
-      const applied = this.#receiver?.(packet.index, records);
-      if (applied) this.#advance(packet, report);
+      const applied = this.#receiver?.(packet.index, records, packet.prompt);
+      if (typeof applied === "object") void applied.then(() => this.#advance(packet, report));
+      else if (applied) this.#advance(packet, report);
     } catch {
       // An event with fields of the wrong type must not end the program.
     }

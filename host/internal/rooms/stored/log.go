@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
+	"github.com/hyroute/hyroute/internal/feedwire"
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -80,6 +81,7 @@ func New(room Room, o Options) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
+	endpoint.AcknowledgeLate() // a feed moves to the socket once its packets in the session are acknowledged
 	l := &Log{live: !o.NoLive, envelopes: envelopes{room.Secret}, readers: map[uint64]*reader{}}
 	l.last = o.Last
 	l.opening.now = room.Port.Now
@@ -91,7 +93,7 @@ func New(room Room, o Options) (*Log, error) {
 	stopWatching := room.Port.Watch(l.changed)
 	release := func() {
 		stopWatching()
-		l.eachReader(func(r *reader) { r.pushes.stop() })
+		l.eachReader(func(r *reader) { r.pushes.close() })
 		endpoint.Close()
 	}
 	stopClosing := context.AfterFunc(alive, release)
@@ -215,7 +217,7 @@ func (l *Log) admit(ctx context.Context, values []Value) error {
 func (l *Log) newReader(o ReadOptions) (*reader, error) {
 	r := &reader{log: l, follow: o.Follow && o.Before == nil, window: &window{}, arrived: make(chan struct{}, 1)}
 	r.wantsTrims = o.Trims
-	r.pushes = pushes{service: l.service, reader: randomID()}
+	r.pushes = newPushes(l.service)
 	if o.Last < 0 || o.Last > 0 && o.After != "" || o.Last == 0 && o.Before != nil {
 		return nil, l.failure(layer.BadOption, "", "Last must be positive, excludes After, and is needed with Before")
 	}
@@ -345,14 +347,22 @@ func (l *Log) receive(in *layer.Incoming) {
 
 func (l *Log) receivePush(body []byte) {
 	var p page
-	p.payload, p.err = roomwire.ReadLogMessage(body, &p.LogAnswer)
+	header, records, isPacket := feedwire.ReadSessionPacket(body)
+	if isPacket {
+		p.Reader = header.Owner
+	} else {
+		p.payload, p.err = roomwire.ReadLogMessage(body, &p.LogAnswer)
+	}
 	l.mu.Lock()
 	r := l.readers[p.Reader]
 	l.mu.Unlock()
-	if r != nil {
-		r.pushes.receive(p)
-	} else { // the first stop may be lost
+	switch {
+	case r == nil: // the first stop may be lost
 		l.service.stopPushes(p.Reader)
+	case isPacket:
+		r.pushes.feed.Receive(header, records)
+	default:
+		r.pushes.receive(p)
 	}
 }
 

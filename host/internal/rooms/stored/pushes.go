@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/hyroute/hyroute/host/internal/feed"
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
@@ -18,6 +19,7 @@ const (
 type pushes struct {
 	service *service
 	reader  uint64
+	feed    feed.Receiver[roomwire.LogAnswer]
 
 	monitor layer.Monitor
 	held    map[uint64]page // by number; they take different lanes, and so come in any order
@@ -25,6 +27,13 @@ type pushes struct {
 	next    uint64 // the number of the page that the reader needs; 0 if it must ask
 	active  bool   // the node may be pushing
 	unsure  bool   // the node may have forgotten the reader since its last request
+}
+
+func newPushes(s *service) *pushes {
+	x := &pushes{service: s, reader: randomID()}
+	x.feed.Port = s.room.Port
+	x.feed.Take = x.takePacket
+	return x
 }
 
 // read returns the answer to q, which must follow the previous page.
@@ -83,6 +92,9 @@ func (x *pushes) ask(ctx context.Context, q roomwire.LogRequest) (p page) {
 	})
 	q.Reader = x.reader
 	q.Next = x.next
+	if q.Follow {
+		q.Socket = feed.Mode(x.feed.Port)
+	}
 	p.LogAnswer, p.payload, p.err = x.service.call(ctx, q, nil)
 	return p
 }
@@ -100,6 +112,22 @@ func (x *pushes) receive(p page) {
 	if full {
 		x.stop()
 	}
+}
+
+// takePacket keeps the pages of a feed's packet, whose numbers are those of pushes.
+func (x *pushes) takePacket(packet feed.Packet[roomwire.LogAnswer]) {
+	for _, item := range packet.Items {
+		p := page{LogAnswer: *item.Head, payload: item.Body}
+		p.Push = item.Number
+		p.Next = item.Number + 1
+		x.receive(p)
+	}
+	packet.Receipt.Report()
+}
+
+func (x *pushes) close() {
+	x.feed.Close()
+	x.stop()
 }
 
 // doubt makes the reader check that the node still pushes to it.

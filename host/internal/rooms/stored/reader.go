@@ -69,7 +69,7 @@ type reader struct {
 	follow bool
 	yield  func(*Item) bool
 	cursor cursor
-	pushes pushes
+	pushes *pushes
 	fresh  freshness
 	window *window // its size is 0 unless the reader begins with the last entries
 	// hasEarlier means that the application has entries, or a snapshot, from before what the reader yields itself.
@@ -104,7 +104,7 @@ func (r *reader) offer(b earlyBatch) {
 }
 
 func (r *reader) run(ctx context.Context) error {
-	defer r.pushes.stop()
+	defer r.pushes.close()
 	var fetches sync.WaitGroup
 	defer fetches.Wait() // no request may follow the stop
 	ctx, cancel := context.WithCancel(ctx)

@@ -4,6 +4,7 @@ import { inCurrentZone } from "../../base/frameworks.ts";
 import { KeyedQueue } from "../../base/keyed-queue.ts";
 import { concurrencyOf } from "../../base/options.ts";
 import { report } from "../../base/report.ts";
+import { readSessionPacket } from "../item-feed.ts";
 import type { Endpoint, Incoming, Port } from "../port.ts";
 import { retry, sleep, withFreshLogin } from "../waiting.ts";
 import { type Job, readJob, toDelivered } from "./delivered.ts";
@@ -13,6 +14,7 @@ import { selectorOf } from "./properties.ts";
 import { Renewals } from "./renewals.ts";
 import { type Head, type Requests, retryDelay } from "./requests.ts";
 import { ReturnedGroups } from "./returned-groups.ts";
+import { TopicFeed } from "./topic-feed.ts";
 
 const closeWait = 5000;
 const defaultCredit = 64;
@@ -22,6 +24,8 @@ const maxReason = 256;
 interface Prefetched {
   readonly job: Job;
   readonly renewals: number;
+  /** Set for a delivery from a feed. */
+  readonly handled: (() => void) | undefined;
 }
 
 /** Runs a handler for the messages of one queue or subscription, and acknowledges them. */
@@ -40,11 +44,15 @@ export class QueueConsumer {
   readonly #lease: Lease;
   readonly #renewals: Renewals;
   readonly #prefetched = new KeyedQueue<Prefetched>(({ job }) => job.group || job);
+  readonly #feed: TopicFeed;
   readonly #returns = new ReturnedGroups();
   readonly #handling = new Set<number>();
   readonly #atMostOneLeft = deferred();
   readonly #idle = deferred();
   readonly #withdrawal = new AbortController();
+  // Of the latest delivery. The node repeats deliveries after an outage.
+  #epoch: number | undefined;
+  #delivery = 0;
   #workers = 0;
   // Resolves when the latest worker has run out of messages.
   #worked: Promise<void> | undefined;
@@ -63,7 +71,13 @@ export class QueueConsumer {
     this.#durable = durable;
     this.#concurrency = concurrencyOf(options) ?? 1;
     this.#leased = !!durable || /^(?:temp-)?queue:|::/.test(at);
-    const credit = options.credit ?? Math.min(Math.max(this.#concurrency, defaultCredit), maxCredit);
+    const concurrency = Math.min(this.#concurrency, maxCredit);
+    const credit = options.credit ?? (concurrency > defaultCredit ? concurrency : undefined);
+    const receipts = !this.#leased && concurrency === 1;
+    this.#feed = new TopicFeed(port, {
+      add: (job, handled) => this.#add(job, handled),
+      send: (progress) => this.#notify({ progress }),
+    });
     this.#lease = new Lease(port, () => {
       const head = {
         do: selector ? "consume2" : "consume",
@@ -72,11 +86,14 @@ export class QueueConsumer {
         life: port.self().run,
         durable,
         credit,
-        concurrency: Math.min(this.#concurrency, maxCredit),
+        concurrency,
         priority,
         selector,
         passive: true,
-        receipts: !this.#leased && this.#concurrency === 1,
+        receipts,
+        socket: receipts ? port.feedMode?.() : undefined,
+        progress: this.#feed.items.stream ? this.#feed.progress : undefined,
+        confirms: durable ? true : undefined,
       };
       return requests.request(at, head, this.#withdrawal.signal).then((grant) => this.#checkRevision(grant));
     });
@@ -102,6 +119,7 @@ export class QueueConsumer {
     this.#stopped = true;
     this.#prefetched.clear();
     this.#renewals.stop();
+    this.#feed.items.stop();
   }
 
   /** After `stop`: resolves when no handler is running. */
@@ -137,11 +155,29 @@ export class QueueConsumer {
   #receive({ from, value }: Incoming): Promise<void> | undefined {
     // Only the node may say who sent a message.
     if (this.#stopped || from !== this.#requests.service) return undefined;
+    const packet = readSessionPacket(value);
+    if (packet) {
+      this.#feed.items.receive(packet);
+      return undefined;
+    }
     const job = readJob(value);
-    this.#prefetched.push({ job, renewals: this.#lease.requested });
+    this.#add(job);
+    return job.receipt ? this.#worked : undefined;
+  }
+
+  #add(job: Job, handled?: () => void): boolean {
+    if (job.epoch && job.epoch === this.#epoch && job.delivery <= this.#delivery) return false;
+    this.#epoch = job.epoch;
+    this.#delivery = job.delivery;
+    this.#prefetched.push({ job, renewals: this.#lease.requested, handled });
     if (this.#workers < this.#concurrency) this.#worked = this.#work();
     if (this.#leased) this.#renewals.schedule();
-    return job.receipt ? this.#worked : undefined;
+    return true;
+  }
+
+  // Sends an accept that a closing runtime need not wait for.
+  async #notify(fields: object): Promise<void> {
+    if (!this.#stopped) await this.#requests.notifyOnce({ do: "accept", to: this.#endpoint.address, ...fields });
   }
 
   async #work(): Promise<void> {
@@ -155,6 +191,7 @@ export class QueueConsumer {
       }
       if (ours) await this.#handle(next.job);
       this.#prefetched.finish(next);
+      next.handled?.();
     }
     this.#workers--;
   }
@@ -193,10 +230,12 @@ export class QueueConsumer {
   // Warns if the answer to a renewal shows that a subscriber may have missed messages.
   #checkRevision(grant: Grant): Grant {
     const revision = grant.revision ?? (this.#leased ? 0 : (grant.epoch ?? 0)); // compat(0.6.0): the epoch
-    const missed = revision !== 0 && revision !== (this.#revision ?? revision);
+    const known = this.#revision ?? (grant.missed ? 0 : revision);
+    const missed = revision !== 0 && revision !== known;
     this.#revision = revision;
     const topic = this.#at;
     if (missed) this.#port.warn({ code: "missed", topic, text: `a subscriber of ${topic} may have missed messages` });
+    if (grant.missed) this.#notify({ revision }).catch(() => undefined); // the next run is then told again
     return grant;
   }
 

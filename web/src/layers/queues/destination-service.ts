@@ -59,6 +59,10 @@ export class DestinationService implements Layer {
     this.#port = port;
     this.#requests = new Requests(port);
     this.#sends = new SendOrder(port.self().run, () => sleep(port, retryDelay));
+    port.watch((change) => {
+      // The node would otherwise keep the subscriptions of a closed tab, as it does through an outage.
+      if (change === "unload") this.leave()?.catch(() => undefined);
+    });
   }
 
   /** The fully qualified name. Throws `bad-address`. */

@@ -13,6 +13,8 @@ export interface Grant {
   age?: number;
   /** Changes whenever a subscription may have missed messages. */
   revision?: number;
+  /** No run of this client has confirmed the latest loss. */
+  missed?: boolean;
 }
 
 /**

@@ -88,12 +88,17 @@ export class Requests {
     return this.repeat(at, head, { due, signal, encode: () => line(head), pause: () => sleep(this.#port, retryDelay) });
   }
 
+  /** Sends a request that needs no answer, and does not repeat it. */
+  notifyOnce(head: Head): Promise<unknown> {
+    return this.#port.send(this.#message(line(head)));
+  }
+
   /** Repeats a notice until the node has it: the node holds an unacknowledged message while this runtime lives. */
   notify(head: Head): void {
     const forget = (): boolean => this.notices.delete(notice);
     const notice = retry(
       this.#port,
-      () => this.#port.send(this.#message(line(head))),
+      () => this.notifyOnce(head),
       ({ code }) => (code === "superseded" ? undefined : retryDelay),
     ).then(forget, forget);
     this.notices.add(notice);

@@ -3,6 +3,7 @@ import type { Bytes } from "../../base/bytes.ts";
 import { HyrouteError, type Warning } from "../../base/errors.ts";
 import type { Change, Endpoint, Incoming, Port, Receiver, TimeLimit } from "../port.ts";
 import type { Sequence } from "../sequence.ts";
+import { SocketFeed } from "../socket-feed.ts";
 import { flushLimit } from "../waiting.ts";
 import { Departure } from "./departure.ts";
 import { EventQueue } from "./event-queue.ts";
@@ -11,7 +12,6 @@ import { Publisher, type PublisherSettings } from "./publisher.ts";
 import { labelOf, Registration, roomError } from "./registration.ts";
 import { maxEarlySlots, type Peer, Roster } from "./roster.ts";
 import type { Secret } from "./secret.ts";
-import { SocketFeed } from "./socket-feed.ts";
 import { receiptInterval } from "./unordered-route.ts";
 import {
   type Answer,

@@ -1,3 +1,4 @@
+import { ItemFeed, type SessionPacket } from "../../item-feed.ts";
 import type { Port } from "../../port.ts";
 import type { LogService, ReadRequest } from "./service.ts";
 import { type Answer, randomId } from "./wire.ts";
@@ -16,6 +17,7 @@ export class Pushes {
   readonly reader = randomId();
   readonly #port: Port;
   readonly #service: LogService;
+  readonly #feed: ItemFeed<Answer>;
   // By number. They take different lanes, and so come in any order.
   readonly #held = new Map<number | undefined, Answer>();
   #bytes = 0;
@@ -30,6 +32,11 @@ export class Pushes {
   constructor(port: Port, service: LogService) {
     this.#port = port;
     this.#service = service;
+    this.#feed = new ItemFeed(port, ({ items }) => {
+      for (const { number, head, body } of items)
+        this.receive({ ...head, push: number, next: number + 1, payload: body });
+      return true;
+    });
   }
 
   /** The request must follow the previous answer. */
@@ -52,6 +59,10 @@ export class Pushes {
     this.#resume?.();
   }
 
+  receivePacket(packet: SessionPacket): void {
+    if (this.#active) this.#feed.receive(packet);
+  }
+
   /** Makes the reader check that the node still pushes to it. */
   readonly doubt = (): void => {
     this.#unsure = true;
@@ -59,6 +70,7 @@ export class Pushes {
   };
 
   stop(): void {
+    this.#feed.stop();
     if (this.#active) this.#service.stopPushes(this.reader);
     this.#active = false;
     this.#resume?.();
@@ -89,6 +101,7 @@ export class Pushes {
     }
     this.#active = true;
     this.#unsure = false;
-    return this.#service.call({ ...request, reader: this.reader, next: this.#next }, undefined, wanted);
+    const socket = request.follow ? this.#port.feedMode?.() : undefined;
+    return this.#service.call({ ...request, socket, reader: this.reader, next: this.#next }, undefined, wanted);
   }
 }

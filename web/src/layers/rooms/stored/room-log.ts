@@ -4,6 +4,7 @@ import { markRaw } from "../../../base/frameworks.ts";
 import { badOption, defaultDeadline, duration } from "../../../base/options.ts";
 import { warnIfUnknown } from "../../../base/unknown-names.ts";
 import { encodeValue } from "../../../base/value.ts";
+import { readSessionPacket } from "../../item-feed.ts";
 import type { Endpoint, Port, Receiver } from "../../port.ts";
 import { withFreshLogin, within } from "../../waiting.ts";
 import type { LogPart } from "../departure.ts";
@@ -175,14 +176,18 @@ class LogParts implements LogPart, ReaderContext {
     for (const reader of this.readers.values()) reader.offer(batch);
   }
 
-  #receivePush(answer: Answer): void {
-    const reader = this.readers.get(answer.reader);
-    if (reader) reader.pushes.receive(answer);
-    else this.service.stopPushes(answer.reader); // the first stop may be lost
+  #receivePush(bytes: Bytes): void {
+    const push = readSessionPacket(bytes) ?? readAnswer(bytes);
+    const id = "owner" in push ? push.owner : push.reader;
+    const pushes = this.readers.get(id)?.pushes;
+    // The first stop may be lost.
+    if (!pushes) this.service.stopPushes(id);
+    else if ("owner" in push) pushes.receivePacket(push);
+    else pushes.receive(push);
   }
 
   readonly #receive: Receiver = ({ from, value, path }) => {
-    if (from === this.service.address) return this.#receivePush(readAnswer(value as Bytes));
+    if (from === this.service.address) return this.#receivePush(value as Bytes);
     const member = this.#membership.roster.find(from)?.member;
     if (!this.live || member?.id !== from || member.readOnly || !(value instanceof Uint8Array)) return;
     try {

@@ -1,0 +1,81 @@
+package queues
+
+import (
+	"sync"
+
+	"github.com/hyroute/hyroute/host/internal/feed"
+	"github.com/hyroute/hyroute/runtime/message"
+)
+
+type packet = feed.Packet[message.DestinationDelivery]
+
+// A topicFeed runs the handler of a plain subscription for the deliveries that come in a feed.
+type topicFeed struct {
+	feed.Receiver[message.DestinationDelivery]
+	consumer *Consumer
+	progress feedProgress
+	worker   *workerPool
+}
+
+func newTopicFeed(c *Consumer) *topicFeed {
+	f := &topicFeed{consumer: c, worker: newWorkerPool(1)}
+	f.Port = c.client.port
+	f.Take = f.take
+	f.progress.port = f.Port
+	f.progress.send = f.sendProgress
+	return f
+}
+
+func (f *topicFeed) take(p packet) {
+	f.progress.packetArrived(&p)
+	f.worker.add(job{run: func() { f.handle(&p) }})
+}
+
+func (f *topicFeed) handle(p *packet) {
+	c := f.consumer
+	var head message.DestinationDelivery
+	for _, item := range p.Items {
+		head = *item.Head
+		head.Epoch = p.Owner
+		head.Delivery = item.Number
+		head.Follows = item.Follows
+		head.Receipt = true
+		isNew := c.seen.add(&head)
+		if isNew {
+			c.handle(&head, item.Body, nil)
+			f.progress.handled(item.Number)
+		}
+	}
+	f.progress.packetDone(p)
+}
+
+// drain waits for the handler of what has arrived, because a later consumer on the node may have no feed.
+func (f *topicFeed) drain() {
+	if f.progress.current() != nil {
+		done := make(chan struct{})
+		f.worker.add(job{run: func() { close(done) }})
+		<-done
+	}
+}
+
+func (f *topicFeed) sendProgress(position message.FeedProgress, failed func()) {
+	f.consumer.notify(&message.DestinationRequest{Progress: &position}, failed)
+}
+
+// seenDeliveries recognizes the deliveries that the node repeats after an outage.
+type seenDeliveries struct {
+	mu          sync.Mutex
+	epoch, last uint64
+}
+
+// add reports whether a delivery is new.
+func (s *seenDeliveries) add(head *message.DestinationDelivery) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if head.Epoch != 0 && head.Epoch == s.epoch && head.Delivery <= s.last {
+		return false
+	}
+	s.epoch = head.Epoch
+	s.last = head.Delivery
+	return true
+}

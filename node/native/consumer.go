@@ -1,0 +1,136 @@
+package native
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/hyroute/hyroute/node/broker"
+	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/runtime/address"
+	"github.com/hyroute/hyroute/runtime/message"
+)
+
+// A consumer joins a queue or subscription to an address of a client.
+type consumer struct {
+	service *Service
+	client  *client
+	to      string
+	address address.Address // to, parsed
+	lane    string
+	at      string
+	guard   *destinations.Guard
+	queue   broker.Queue
+	durable bool
+	shared  bool        // other clients consume from the queue as well
+	plain   bool        // its subscription is on this node and ends with it, so it is parked while its client is away
+	closing atomic.Bool // the consumer only waits for its last delivery to be settled
+	recalls bool        // when a delivery fails, the later ones of its group are taken back
+	passive bool        // see message.DestinationRequest
+	ofTopic bool
+	window  int
+	source  broker.Consumer
+	epoch   uint64 // distinguishes this consumer from earlier ones at the same address
+	lease   lease
+	release func() // frees its slot in the subscription limits
+	parked  *parking
+	transit transit
+
+	// One of these is set.
+	session *sessionSender
+	feed    *feedSender
+
+	settling sync.Mutex // keeps credit from being granted while it is taken back; locked before the sender's lock
+}
+
+// A sender takes a consumer's deliveries to its client.
+type sender interface {
+	broker.Receiver
+	// grant gives the broker credit for as many deliveries as the client has room for.
+	grant()
+	// settle accepts a delivery if the client handled it, and otherwise returns it for redelivery.
+	settle(n uint64, handled bool, reason string)
+	// assumeReceipts accepts the sent deliveries of a consumer that its client closes, unless each needs a request.
+	assumeReceipts()
+	// pause says that the client is away.
+	pause()
+	// resume says that it is back, and whether the consumer was parked meanwhile.
+	resume(parked bool)
+	// stop forgets all deliveries.
+	stop()
+}
+
+func (cons *consumer) sender() sender {
+	if cons.feed != nil {
+		return cons.feed
+	}
+	return cons.session
+}
+
+// end closes the consumer, and returns its messages to their queue.
+func (cons *consumer) end() {
+	if cons.parked != nil {
+		cons.parked.expiry.stop()
+	}
+	cons.source.Suspend()
+	cons.sender().stop()
+	cons.source.Close()
+	cons.release()
+}
+
+// Ended implements broker.EndReceiver. The client learns the cause when it renews the consumer.
+func (cons *consumer) Ended(error) { cons.service.schedule(cons.client.runtime, cons.lost) }
+
+// lost closes a consumer that has ended or cannot be reached. The client's next renewal starts a new one.
+func (cons *consumer) lost() {
+	if !cons.closing.Load() {
+		cons.client.revoke(cons)
+		cons.service.leaveIfEmpty(cons.client)
+	}
+}
+
+// acknowledge serves accept and return.
+func (cons *consumer) acknowledge(r *message.DestinationRequest) {
+	losses := broker.LossesOf(cons.source)
+	switch {
+	case r.Progress != nil && cons.feed != nil:
+		cons.feed.progress(r.Progress)
+	case r.Revision != 0 && losses != nil:
+		losses.Told(r.Revision)
+	default:
+		cons.sender().settle(r.Delivery, r.Do == "accept", r.Reason)
+	}
+}
+
+// revision returns message.DestinationAnswer.Revision, and has a passive client ask again when that changes.
+func (cons *consumer) revision() uint64 {
+	if !cons.ofTopic {
+		return 0
+	}
+	losses := broker.LossesOf(cons.source)
+	if losses == nil {
+		return cons.epoch
+	}
+	if cons.passive {
+		losses.OnNext(cons.client.recheck.request)
+	}
+	return losses.Revision()
+}
+
+// missed returns message.DestinationAnswer.Missed. A client that does not confirm it counts as told by the revision.
+func (cons *consumer) missed(revision uint64, confirms bool) bool {
+	losses := broker.LossesOf(cons.source)
+	if losses == nil || !cons.durable {
+		return false
+	}
+	if !confirms { // compat(0.7.0)
+		losses.Told(revision)
+	}
+	return confirms && losses.Untold()
+}
+
+// followScope lets a subscription notice that a permission has returned.
+func (cons *consumer) followScope() {
+	if !cons.shared {
+		broker.FollowScope(cons.queue)
+	}
+}

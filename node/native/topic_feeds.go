@@ -1,0 +1,103 @@
+package native
+
+import (
+	"encoding/json"
+	"sync"
+
+	"github.com/hyroute/hyroute/node/broker"
+	"github.com/hyroute/hyroute/node/internal/fanout"
+	"github.com/hyroute/hyroute/node/internal/feed"
+	"github.com/hyroute/hyroute/node/internal/protocol/nativewire"
+	"github.com/hyroute/hyroute/runtime/message"
+)
+
+// topicFeeds has what all feedSenders share.
+type topicFeeds struct {
+	broker  broker.Broker
+	runtime nodeRuntime
+	feeder  *feed.Feeder
+
+	mu        sync.Mutex              // guards the following, and all feedSenders
+	encoded   map[encoding]*feed.Item // emptied after each round
+	unflushed []*feedSender           // those with new deliveries
+	granting  []*feedSender           // those that have work for the broker after this round
+}
+
+// An encoding identifies the deliveries that look the same to their clients.
+type encoding struct {
+	message *broker.Message
+	again   bool
+}
+
+// StartFeeds lets plain subscriptions use feeds until done is closed. It is for the node's own runtime, and must
+// precede the first Handle.
+func (s *Service) StartFeeds(done <-chan struct{}, hub *fanout.Hub, connections *feed.Connections) {
+	all := &topicFeeds{broker: s.Broker, runtime: s.Runtime.(nodeRuntime)}
+	all.feeder = feed.NewFeeder(feed.Options{Locked: all.locked, Hub: hub, Connections: connections, Send: all.send})
+	s.feeds = all
+	go all.feeder.Run(done)
+}
+
+func (all *topicFeeds) locked(action func()) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	action()
+}
+
+// encode returns a delivery's item. mu is held.
+func (all *topicFeeds) encode(d *broker.Delivery) *feed.Item {
+	m := d.Message
+	key := encoding{m, d.Again}
+	if item := all.encoded[key]; item != nil {
+		return item
+	}
+	head, _ := json.Marshal(struct { // it has only strings, integers and booleans
+		From        string `json:"from"`
+		User        string `json:"user,omitempty"`
+		Redelivered bool   `json:"redelivered,omitempty"`
+		message.Properties
+	}{m.To.String(), m.User, d.Again, nativewire.Properties(m)})
+	if all.encoded == nil {
+		all.encoded = map[encoding]*feed.Item{}
+	}
+	item := feed.NewItem(head, m.Body)
+	all.encoded[key] = item
+	return item
+}
+
+// Flush implements broker.Flusher. A message's packets share a round, so it crosses to another node only once.
+func (all *topicFeeds) Flush() {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for _, s := range all.unflushed {
+		s.schedule()
+	}
+	clear(all.unflushed)
+	all.unflushed = all.unflushed[:0]
+	all.feeder.Wake() // also without a packet, because encoded must be emptied
+}
+
+// send sends a round once the node has stored its messages, and then does the work that needs the broker.
+func (all *topicFeeds) send(round feed.Round) {
+	var err error
+	if len(round.Session)+len(round.Socket) > 0 {
+		err = broker.Sync(all.broker)
+	}
+	if err == nil {
+		all.feeder.Send(round)
+	} else {
+		for _, p := range round.Session {
+			p.Finish(err)
+		}
+	}
+	all.mu.Lock()
+	granting := all.granting
+	all.granting = nil
+	if len(all.unflushed) == 0 || len(all.encoded) > maxUnsent { // otherwise a publish is under way
+		all.encoded = nil
+	}
+	all.mu.Unlock()
+	for _, s := range granting {
+		s.grant()
+	}
+}
