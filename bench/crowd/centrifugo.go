@@ -37,6 +37,7 @@ func connectToCentrifugo(ctx context.Context, c *crowd) error {
 		if err != nil {
 			return err
 		}
+		socket.SetReadLimit(-1) // a frame can hold many publications
 		commands := []string{`{"id":1,"connect":{}}`}
 		receivers := map[string]*receiver{}
 		for index := range c.each {
@@ -51,29 +52,27 @@ func connectToCentrifugo(ctx context.Context, c *crowd) error {
 			if err := socket.Write(ctx, websocket.MessageText, []byte(command)); err != nil {
 				return err
 			}
-			_, answer, err := socket.Read(ctx)
-			if err != nil {
-				return err
-			}
-			if strings.Contains(string(answer), `"error":`) {
-				return fmt.Errorf("%s failed: %s", command, answer)
+			if err := readUntilAnswer(ctx, socket, receivers); err != nil {
+				return fmt.Errorf("%s: %w", command, err)
 			}
 		}
-		go func() { c.fail(readPublications(ctx, socket, receivers)) }()
+		go func() { c.fail(readUntilAnswer(ctx, socket, receivers)) }()
 		return nil
 	})
 }
 
-// readPublications passes on publications and answers pings, until the socket fails.
-func readPublications(ctx context.Context, socket *websocket.Conn, receivers map[string]*receiver) error {
-	for {
+// readUntilAnswer passes on publications and answers pings, until a command is answered or the socket fails.
+func readUntilAnswer(ctx context.Context, socket *websocket.Conn, receivers map[string]*receiver) error {
+	for answered := false; !answered; {
 		_, data, err := socket.Read(ctx)
 		if err != nil {
 			return err
 		}
 		for line := range strings.SplitSeq(string(data), "\n") {
 			var reply struct {
-				Push struct {
+				ID    int
+				Error json.RawMessage
+				Push  struct {
 					Channel     string
 					Pub         struct{ Data string }
 					Unsubscribe json.RawMessage
@@ -87,12 +86,14 @@ func readPublications(ctx context.Context, socket *websocket.Conn, receivers map
 			if err != nil {
 				return err
 			}
-			if reply.Push.Unsubscribe != nil {
-				return fmt.Errorf("the server has ended a subscription: %s", line)
+			if reply.Error != nil || reply.Push.Unsubscribe != nil {
+				return fmt.Errorf("the server has refused or ended a subscription: %s", line)
 			}
+			answered = answered || reply.ID != 0
 			if r := receivers[reply.Push.Channel]; r != nil {
 				r.receive(reply.Push.Pub.Data)
 			}
 		}
 	}
+	return nil
 }

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	roomSize    = 4
-	parallelism = 64 // of arrivals and of publishers
-	roundLimit  = 90 * time.Second
+	defaultRoomSize = 4
+	parallelism     = 64 // of arrivals and of publishers
+	roundLimit      = 90 * time.Second
 )
 
 // A crowd is the clients of one run. Each round sends its number to every topic or room.
@@ -21,6 +21,7 @@ type crowd struct {
 	site    *site
 	sockets sockets
 	round   int64
+	delays  *delays // nil without a rate
 
 	mu        sync.Mutex
 	senders   []func(text string) error
@@ -33,9 +34,14 @@ type receiver struct {
 	last   atomic.Int64 // the round of its last message
 	missed atomic.Bool  // a message did not follow the one before it
 	told   *atomic.Bool // its client was told of a gap
+	delays *delays
 }
 
 func (r *receiver) receive(text string) {
+	if r.delays != nil {
+		r.delays.record(text)
+		return
+	}
 	round, _ := strconv.ParseInt(text, 10, 64)
 	if round != r.last.Load()+1 {
 		r.missed.Store(true)
@@ -43,7 +49,13 @@ func (r *receiver) receive(text string) {
 	r.last.Store(round)
 }
 
-func newCrowd(p plan, s *site) *crowd { return &crowd{plan: p, site: s} }
+func newCrowd(p plan, s *site) *crowd {
+	c := &crowd{plan: p, site: s}
+	if p.rate > 0 {
+		c.delays = new(delays)
+	}
+	return c
+}
 
 // channel returns the name of a client's topic or room, and whether that client is the first to use it.
 func (c *crowd) channel(client, index int) (name string, first bool) {
@@ -53,7 +65,7 @@ func (c *crowd) channel(client, index int) (name string, first bool) {
 	case "inbox":
 		return fmt.Sprint("user.", client, ".", index), true
 	}
-	return fmt.Sprint("team.", client/roomSize, ".", index), client%roomSize == 0
+	return fmt.Sprint("team.", client/c.roomSize, ".", index), client%c.roomSize == 0
 }
 
 func (c *crowd) addSender(send func(text string) error) {
@@ -65,7 +77,7 @@ func (c *crowd) addSender(send func(text string) error) {
 func (c *crowd) addReceiver(told *atomic.Bool) *receiver {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	r := &receiver{told: told}
+	r := &receiver{told: told, delays: c.delays}
 	c.receivers = append(c.receivers, r)
 	return r
 }

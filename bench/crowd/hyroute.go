@@ -99,6 +99,9 @@ func (c *client) follow(ctx context.Context, room *host.Room, first bool) error 
 	if first {
 		c.crowd.addSender(func(text string) error { return log.Append(ctx, text) })
 	}
+	if first && c.crowd.rate > 0 { // a writer sees its own entries without the node
+		return nil
+	}
 	r := c.crowd.addReceiver(&c.told)
 	go func() {
 		for item, err := range log.Read(ctx, host.RoomLogReadOptions{Last: shown}) {

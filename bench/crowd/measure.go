@@ -32,6 +32,9 @@ func measure(ctx context.Context, c *crowd) error {
 	if err := measureArrivals(ctx, c); err != nil {
 		return err
 	}
+	if c.rate > 0 {
+		return measureBusy(ctx, c)
+	}
 	idleLoad := measureIdling(c, tab)
 	if err := measureDeliveries(c, idleLoad); err != nil {
 		return err

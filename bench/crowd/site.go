@@ -42,7 +42,7 @@ func (s *site) start(ctx context.Context, p plan) error {
 		n := new(testbed.Node)
 		n.Args = []string{program, "serve", "--no-web", "--listen", at}
 		n.Ports = []string{at}
-		if p.job == "logs" || count > 1 {
+		if p.job == "logs" && !p.has("memory") || count > 1 {
 			n.Args = append(n.Args, "--data", "data")
 		}
 		if count > 1 {

@@ -1,3 +1,2 @@
-// Package feedwire encodes and encrypts the packets of a room's feed that a node writes straight to a member's socket,
-// and the member's reports (docs/internals/room-protocol.md, Feeds on the socket).
+// Package feedwire encodes the packets of a node's feeds, and the client's reports (docs/internals/feeds.md).
 package feedwire

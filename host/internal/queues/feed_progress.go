@@ -32,7 +32,13 @@ func (x *feedProgress) current() *message.FeedProgress {
 	if x.position.Stream == 0 {
 		return nil
 	}
-	return new(x.position)
+	return new(x.disclose())
+}
+
+// disclose returns the position for a request. The node then ignores reports of the packets so far. mu is held.
+func (x *feedProgress) disclose() message.FeedProgress {
+	x.owed = x.arrived
+	return x.position
 }
 
 func (x *feedProgress) packetArrived(p *packet) {
@@ -86,11 +92,7 @@ func (x *feedProgress) check(expected uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.timing = false
-	if x.done < expected {
-		x.owed = x.arrived
-		x.due = true
-	}
-	if x.due {
+	if x.due || x.done < expected {
 		x.tell()
 	}
 	if max(x.done, x.owed) < x.arrived {
@@ -101,9 +103,10 @@ func (x *feedProgress) check(expected uint64) {
 // tell sends the position if it is new. mu is held.
 func (x *feedProgress) tell() {
 	x.due = false
-	if x.position != x.told {
-		x.told = x.position
-		x.send(x.position, x.repeat)
+	position := x.disclose()
+	if position != x.told {
+		x.told = position
+		x.send(position, x.repeat)
 	}
 }
 

@@ -1,7 +1,7 @@
-// Package fanout writes the packets of room feeds straight to the members' sockets, and returns the members' reports
-// (docs/internals/room-protocol.md, Feeds on the socket). In a cluster it sends each record to another node once, and
+// Package fanout writes the packets of feeds straight to the clients' sockets, and returns the clients' reports
+// (docs/internals/feeds.md). In a cluster it sends each record to another node once, and
 // that node makes the copies.
 //
-// Delivery is best effort. Package rooms decides what a packet contains, and repeats in the member's session whatever
+// Delivery is best effort. Package feed decides what a packet contains, and repeats in the client's session whatever
 // is refused or not reported.
 package fanout

@@ -1,16 +1,22 @@
 package crowdtest
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed"
@@ -19,88 +25,209 @@ import (
 	"github.com/hyroute/hyroute/node/server"
 )
 
-const topicLimit = 20
+const (
+	topicLimit = 20
+	signingKey = "a key that only these tests use to sign tokens"
+	allowAll   = `{"message": {"rules": [{"decision": true}]}}`
+)
 
 // A subscriber has one subscription, and a link of its own.
 type subscriber struct {
 	options  host.ConsumeOptions
+	runtime  *host.Runtime
 	router   *testbed.Router
-	got      sync.Map // the texts of its messages
 	warnings atomic.Int64
 	slow     atomic.Bool
+
+	mu     sync.Mutex
+	got    map[int]bool
+	last   map[string]int // by group
+	failed map[int]bool
+}
+
+// handle fails once for some messages of groups. It checks that each group, and all without one, are in order.
+func (s *subscriber) handle(t *testing.T, m *host.Delivered) error {
+	for s.slow.Load() {
+		time.Sleep(time.Second)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n, _ := strconv.Atoi(strings.TrimSpace(m.Text()))
+	if m.Group != "" && n%17 == 0 && !s.failed[n] {
+		s.failed[n] = true
+		return errors.New("try again")
+	}
+	ordered := m.Group != "" || s.options.Concurrency == 0
+	if s.options.Durable == "" && (s.got[n] || ordered && n < s.last[m.Group]) {
+		t.Errorf("%+v got message %d after %d", s.options, n, s.last[m.Group])
+	}
+	s.got[n] = true
+	s.last[m.Group] = n
+	return nil
+}
+
+func (s *subscriber) has(n int) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.got[n]
+}
+
+// An audience is a node with a publisher and all kinds of subscriber.
+type audience struct {
+	t         *testing.T
+	random    *rand.Rand
+	config    server.Config
+	node      *bubble.Node
+	publisher *host.Runtime
+	all       []*subscriber
+	next      int
 }
 
 // After each drawn fault, every subscriber has all messages or was told, and gets the next one. A fault that can lose
-// nothing causes no warning.
+// nothing causes no warning, and no plain subscriber gets a message twice or out of order.
 func TestASubscriberMissesNothingOrIsTold(t *testing.T) {
 	tier.Integration(t)
-	config := server.Config{Listen: "127.0.0.1:8080", ConfigFile: filepath.Join(t.TempDir(), "node.yaml")}
-	yaml := fmt.Sprintf("addressSettings: [{match: news, maxMessages: %d}]", topicLimit)
-	testbed.Check(t, os.WriteFile(config.ConfigFile, []byte(yaml), 0o600))
-	for seed := range tier.EachSeed(20) {
+	for seed := range tier.EachSeed(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { runFaults(t, config, rand.New(rand.NewPCG(seed, 0))) })
+			synctest.Test(t, func(t *testing.T) {
+				a := newAudience(t, seed)
+				for range 8 {
+					a.step()
+				}
+			})
 		})
 	}
 }
 
-func runFaults(t *testing.T, config server.Config, random *rand.Rand) {
-	node := bubble.Start(t, config)
-	publisher := node.Connect(host.Options{})
-	var all []*subscriber
-	for _, options := range []host.ConsumeOptions{{}, {Concurrency: 3}, {Durable: "all"}, {Credit: 1}} {
-		s := &subscriber{options: options, router: node.StartRouter()}
-		r := node.ConnectThrough(s.router, host.Options{})
-		countEvents[host.Missed](t, r, &s.warnings)
-		subscribe(t, r, "news", func(text string) {
-			for s.slow.Load() {
-				time.Sleep(time.Second)
-			}
-			s.got.Store(text, nil)
-		}, options)
-		all = append(all, s)
-	}
-	next := 0
-	publish := func(count int, pause time.Duration) {
-		for range count {
-			testbed.Check(t, publisher.Topic("news").Publish(t.Context(), strconv.Itoa(next)))
-			next++
-			time.Sleep(pause)
+func newAudience(t *testing.T, seed uint64) *audience {
+	a := &audience{t: t, random: rand.New(rand.NewPCG(seed, 0))}
+	a.config = server.Config{Listen: "127.0.0.1:8080", ConfigFile: filepath.Join(t.TempDir(), "node.yaml")}
+	a.permit("news.#")
+	a.node = bubble.Start(t, a.config)
+	sendAll := map[string]any{"pattern": "#", "send": true, "createAddress": true}
+	a.publisher = a.node.Connect(host.Options{TokenFunc: tokens("publisher", 48*time.Hour, sendAll)})
+	for i, options := range []host.ConsumeOptions{{}, {}, {Priority: 1}, {Concurrency: 3}, {Durable: "all"}, {Credit: 3}} {
+		s := &subscriber{options: options, router: a.node.StartRouter()}
+		s.got, s.failed, s.last = map[int]bool{}, map[int]bool{}, map[string]int{}
+		o := host.Options{TokenFunc: tokens(fmt.Sprint("user", i), []time.Duration{time.Hour, 2 * time.Minute}[seed%2])}
+		if options.Priority > 0 {
+			o.Policy = allowAll // as a released client, it takes no feed
 		}
+		setRoundTrip(s.router, time.Duration(a.random.IntN(60))*time.Millisecond)
+		s.runtime = a.node.ConnectThrough(s.router, o)
+		countEvents[host.Missed](t, s.runtime, &s.warnings)
+		handle := func(m *host.Delivered) error { return s.handle(t, m) }
+		_, err := s.runtime.Topic("news.#").Subscribe(t.Context(), handle, options)
+		testbed.Check(t, err)
+		a.all = append(a.all, s)
 	}
-	for range 8 {
-		first := next
-		victim := all[random.IntN(len(all))]
-		fault := []string{"none", "cut", "absence", "restart", "slow"}[random.IntN(5)]
-		switch fault {
-		case "cut":
-			victim.router.Cut()
-		case "absence":
-			disconnect(victim.router)
-			publish(random.IntN(topicLimit/2), 10*time.Second)
-			victim.router.PointAt(node.URL())
-		case "restart":
-			node.Close()
-			node = bubble.StartOn(t, node.Network, config)
-		case "slow":
-			victim.slow.Store(true)
-			publish(random.IntN(2*topicLimit), 100*time.Millisecond)
-			victim.slow.Store(false)
+	return a
+}
+
+func tokens(user string, life time.Duration, rights ...any) func(context.Context) (string, error) {
+	return func(context.Context) (string, error) {
+		claims := jwt.MapClaims{"sub": user, "exp": time.Now().Add(life).Unix(), "rights": append([]any{}, rights...)}
+		return jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(signingKey))
+	}
+}
+
+// permit lets all users consume a pattern.
+func (a *audience) permit(pattern string) {
+	yaml := fmt.Sprintf(`{addressSettings: [{match: news.few, maxMessages: %d}],
+  auth: {jwt: {secret: %q}, grants: [{rights: [{pattern: %q, consume: true, createAddress: true}]}]}}`,
+		topicLimit, signingKey, pattern)
+	testbed.Check(a.t, os.WriteFile(a.config.ConfigFile, []byte(yaml), 0o600))
+	if a.node != nil {
+		testbed.Check(a.t, a.node.Reload())
+	}
+}
+
+func (a *audience) publish(topic string, count int, pause time.Duration) {
+	for range count {
+		text := strconv.Itoa(a.next)
+		if a.random.IntN(30) == 0 {
+			text += strings.Repeat(" ", a.random.IntN(150_000))
 		}
-		publish(random.IntN(5), 100*time.Millisecond)
-		time.Sleep(30 * time.Second)
-		publish(1, time.Second)
-		for _, s := range all {
-			told := s.warnings.Swap(0) > 0
-			mayLose := fault == "restart" || s == victim && (fault == "slow" || fault == "absence" && s.options.Durable == "")
-			if told && !mayLose {
-				t.Fatalf("%s: %+v got a needless warning", fault, s.options)
+		properties := host.Properties{Group: []string{"", "", "a", "b"}[a.random.IntN(4)]}
+		testbed.Check(a.t, a.publisher.Topic(topic).Publish(a.t.Context(), text, properties))
+		a.next++
+		time.Sleep(pause)
+	}
+}
+
+// outage keeps a subscriber offline for so many tens of seconds. It begins while messages are under way.
+func (a *audience) outage(s *subscriber, tens int) {
+	a.publish("news.any", a.random.IntN(20), 5*time.Millisecond)
+	s.router.PointAt(nowhere)
+	if a.random.IntN(2) == 0 {
+		s.router.Cut()
+	} else {
+		s.router.Forget()
+	}
+	a.publish("news.any", 2*tens, 5*time.Second)
+	s.router.PointAt(a.node.URL())
+}
+
+// inject causes a fault, and returns the subscribers that it may cost messages.
+func (a *audience) inject(fault string, victim *subscriber) (mayLose []*subscriber) {
+	switch fault {
+	case "burst":
+		victim.slow.Store(a.random.IntN(2) == 0)
+		a.publish("news.any", a.random.IntN(150), time.Duration(a.random.IntN(10))*time.Millisecond)
+	case "tunnel":
+		victim.slow.Store(a.random.IntN(4) == 0)
+		a.outage(victim, a.random.IntN(13))
+	case "cut":
+		a.outage(victim, 0)
+	case "policy":
+		a.publish("news.any", 3, 0)
+		testbed.Check(a.t, victim.runtime.SetPolicy(a.t.Context(), []string{"", allowAll}[a.random.IntN(2)]))
+	case "absence":
+		a.outage(victim, 13+a.random.IntN(10))
+		if victim.options.Durable == "" {
+			return []*subscriber{victim}
+		}
+	case "overflow":
+		victim.slow.Store(true)
+		a.publish("news.few", a.random.IntN(2*topicLimit), 100*time.Millisecond)
+		return []*subscriber{victim}
+	case "permission":
+		a.permit([]string{"news.few", "other"}[a.random.IntN(2)])
+		a.publish("news.any", 2, time.Duration(a.random.IntN(2))*time.Second)
+		a.permit("news.#")
+		return a.all
+	case "restart":
+		a.node.Close()
+		a.node = bubble.StartOn(a.t, a.node.Network, a.config)
+		return a.all
+	}
+	return nil
+}
+
+func (a *audience) step() {
+	first := a.next
+	victim := a.all[a.random.IntN(len(a.all))]
+	faults := strings.Fields("none burst tunnel tunnel tunnel cut policy absence overflow permission restart")
+	fault := faults[a.random.IntN(len(faults))]
+	a.t.Logf("%s for %+v, from message %d", fault, victim.options, first)
+	mayLose := a.inject(fault, victim)
+	victim.slow.Store(false)
+	a.publish("news.any", a.random.IntN(5), 100*time.Millisecond)
+	time.Sleep(40 * time.Second)
+	a.publish("news.any", 1, time.Second)
+	for _, s := range a.all {
+		told := s.warnings.Swap(0) > 0
+		if told && !slices.Contains(mayLose, s) {
+			a.t.Fatalf("%+v got a needless warning", s.options)
+		}
+		var lacks []int
+		for n := first; n < a.next; n++ {
+			if !s.has(n) && (!told || n == a.next-1) {
+				lacks = append(lacks, n)
 			}
-			for n := first; n < next; n++ {
-				if _, has := s.got.Load(strconv.Itoa(n)); !has && (!told || n == next-1) {
-					t.Fatalf("%s: %+v lacks message %d of %d; told: %v", fault, s.options, n, next, told)
-				}
-			}
+		}
+		if lacks != nil {
+			a.t.Fatalf("%+v lacks the messages %v of %d; told: %v", s.options, lacks, a.next, told)
 		}
 	}
 }

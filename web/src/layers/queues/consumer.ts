@@ -92,7 +92,7 @@ export class QueueConsumer {
         passive: true,
         receipts,
         socket: receipts ? port.feedMode?.() : undefined,
-        progress: this.#feed.items.stream ? this.#feed.progress : undefined,
+        progress: this.#feed.items.stream ? this.#feed.disclose() : undefined,
         confirms: durable ? true : undefined,
       };
       return requests.request(at, head, this.#withdrawal.signal).then((grant) => this.#checkRevision(grant));

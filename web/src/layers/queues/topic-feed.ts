@@ -45,7 +45,9 @@ export class TopicFeed {
     this.items = new ItemFeed(port, (packet) => this.#take(packet));
   }
 
-  get progress(): FeedProgress {
+  /** The position for a request. The node then ignores reports of the packets so far. */
+  disclose(): FeedProgress {
+    this.#owed = this.#arrived;
     const { stream, next } = this.items;
     return { stream, next, handled: this.#handled };
   }
@@ -85,17 +87,13 @@ export class TopicFeed {
 
   #check(expected: number): void {
     this.#timing = false;
-    if (this.#done < expected) {
-      this.#owed = this.#arrived;
-      this.#due = true;
-    }
-    if (this.#due) this.#tell();
+    if (this.#due || this.#done < expected) this.#tell();
     if (Math.max(this.#done, this.#owed) < this.#arrived) this.#checkLater();
   }
 
   #tell(): void {
     this.#due = false;
-    const { progress } = this;
+    const progress = this.disclose();
     const text = JSON.stringify(progress);
     if (text === this.#told) return;
     this.#told = text;
