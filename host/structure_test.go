@@ -18,10 +18,10 @@ const modulePath = "github.com/hyroute/hyroute/"
 func TestLayersImportOnlyThePortAndWireFormats(t *testing.T) {
 	allowed := []string{
 		"host/internal/layer", "internal/feedwire", "internal/pacing", "internal/roomwire", "runtime/address",
-		"runtime/message", "internal/congestion", "internal/nonblocking",
+		"runtime/message", "internal/congestion", "internal/nonblocking", "host/internal/feed",
 	}
 	clock := regexp.MustCompile(`\btime\.(Now|Since|Until|After|AfterFunc|NewTimer|NewTicker|Tick|Sleep)\(`)
-	for _, name := range []string{"layer", "queues", "rooms", "rooms/stored", "streams"} {
+	for _, name := range []string{"layer", "feed", "queues", "rooms", "rooms/stored", "streams"} {
 		pkg, err := gobuild.ImportDir("internal/"+name, 0)
 		check(t, err)
 		for _, imported := range pkg.Imports {

@@ -57,7 +57,16 @@ func (a *absence) begin(bindingsCost int) {
 		a.add(&d.charge, d.Message)
 	}
 	a.q.capacity.wake() // it no longer refuses publishers
-	a.q.resources.absentees.add(a.q)
+	a.q.resources.absentees.add(a.q, a.owner())
+}
+
+// owner returns the subscriber's user, or else its client.
+func (a *absence) owner() string {
+	owner := a.q.billing.user()
+	for _, c := range a.q.consumers.active() {
+		owner = cmp.Or(owner, c.options.Origin)
+	}
+	return owner
 }
 
 func (a *absence) end() {
@@ -158,19 +167,19 @@ type absentees struct {
 	budget *budget.Budget
 	size   atomic.Int64 // the sum of absence.size
 
-	mu     sync.Mutex // may be taken while a queue's lock is held
-	queues map[*queue]bool
-	timer  *time.Timer // runs trim; nil while there are no queues
+	mu     sync.Mutex        // may be taken while a queue's lock is held
+	queues map[*queue]string // with their owners
+	timer  *time.Timer       // runs trim; nil while there are no queues
 }
 
-func (all *absentees) add(q *queue) {
+func (all *absentees) add(q *queue, owner string) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if all.timer == nil {
-		all.queues = map[*queue]bool{}
+		all.queues = map[*queue]string{}
 		all.timer = time.AfterFunc(trimInterval, all.trim)
 	}
-	all.queues[q] = true
+	all.queues[q] = owner
 }
 
 func (all *absentees) remove(q *queue) {
@@ -205,15 +214,25 @@ func (all *absentees) trim() {
 	}
 }
 
+// shrinkTo ranks each queue by its size together with that of its owner's smaller ones. So an owner with many small
+// queues does not displace the others.
 func (all *absentees) shrinkTo(bytes int64) {
-	sizes := map[*queue]int64{}
 	all.mu.Lock()
-	for q := range all.queues {
-		sizes[q] = q.absence.size.Load()
-	}
+	owners := maps.Clone(all.queues)
 	all.mu.Unlock()
-	largestFirst := func(a, b *queue) int { return cmp.Compare(sizes[b], sizes[a]) }
-	for _, q := range slices.SortedFunc(maps.Keys(sizes), largestFirst) {
+	ranks := map[*queue]int64{}
+	for q := range owners {
+		ranks[q] = q.absence.size.Load()
+	}
+	byRank := func(a, b *queue) int { return cmp.Compare(ranks[a], ranks[b]) }
+	queues := slices.SortedFunc(maps.Keys(owners), byRank)
+	totals := map[string]int64{}
+	for _, q := range queues {
+		totals[owners[q]] += ranks[q]
+		ranks[q] = totals[owners[q]]
+	}
+	slices.SortFunc(queues, byRank)
+	for _, q := range slices.Backward(queues) {
 		if all.budget.UsedBy(budget.AbsentSubscribers) <= bytes {
 			return
 		}

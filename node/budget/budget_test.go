@@ -121,7 +121,8 @@ func TestIdleStateLeavesRoomForTraffic(t *testing.T) {
 		}
 		b.Release(DepartedClients, b.Excess(DepartedClients))
 		b.Release(OfflineNames, b.Excess(OfflineNames))
-		if b.Cached() > b.Limit()/32 {
+		b.Release(AbsentSubscribers, b.Excess(AbsentSubscribers))
+		if b.Cached() > 3*b.Limit()/64 {
 			t.Fatalf("seed %d: the caches of a full node keep %d of %d bytes", seed, b.Cached(), b.Limit())
 		}
 	}

@@ -228,12 +228,17 @@ func (s *feedSender) pause() {
 
 // resume implements sender.
 func (s *feedSender) resume(bool) {
-	s.all.locked(func() { s.paused = false })
+	s.all.locked(func() {
+		s.paused = false
+		if s.stream != nil {
+			s.stream.outageEnd = s.stream.feed.Index() + 1
+		}
+	})
 	s.grant() // first, so that one packet has what the client has missed
 	s.all.mu.Lock()
 	defer s.all.mu.Unlock()
 	if s.stream != nil {
-		s.stream.resume()
+		s.stream.feed.Resume()
 	} else if !s.stopped {
 		s.openStream()
 	}

@@ -19,11 +19,6 @@ type feedStream struct {
 	outageEnd uint64
 }
 
-func (x *feedStream) resume() {
-	x.outageEnd = x.feed.Index() + 1
-	x.feed.Resume()
-}
-
 // Waiting implements feed.Source.
 func (x *feedStream) Waiting() bool { return len(x.sender.pending.unsent()) > 0 }
 

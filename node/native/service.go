@@ -231,6 +231,9 @@ func (r *request) enqueue(queueName string, task func()) error {
 func (r *request) serve() {
 	var err error
 	if r.login, err = r.service.login(r.runtime); err != nil && r.Do != "leave" {
+		if r.releases() && r.Do != "flow" { // the client may not repeat it, and a parked consumer outlasts its login
+			r.release()
+		}
 		r.refuse(err)
 		return
 	}
@@ -343,9 +346,10 @@ func (r *request) release() {
 			}
 			r.service.leave(c)
 		}
-	case cons == nil:
+	case cons == nil, r.login == nil && !cons.plain:
 	case r.Do == "close":
 		c.close(cons, &r.DestinationRequest)
+		r.service.leaveIfEmpty(c)
 	default:
 		cons.acknowledge(&r.DestinationRequest)
 	}

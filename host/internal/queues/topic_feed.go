@@ -1,8 +1,6 @@
 package queues
 
 import (
-	"sync"
-
 	"github.com/hyroute/hyroute/host/internal/feed"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -60,22 +58,4 @@ func (f *topicFeed) drain() {
 
 func (f *topicFeed) sendProgress(position message.FeedProgress, failed func()) {
 	f.consumer.notify(&message.DestinationRequest{Progress: &position}, failed)
-}
-
-// seenDeliveries recognizes the deliveries that the node repeats after an outage.
-type seenDeliveries struct {
-	mu          sync.Mutex
-	epoch, last uint64
-}
-
-// add reports whether a delivery is new.
-func (s *seenDeliveries) add(head *message.DestinationDelivery) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if head.Epoch != 0 && head.Epoch == s.epoch && head.Delivery <= s.last {
-		return false
-	}
-	s.epoch = head.Epoch
-	s.last = head.Delivery
-	return true
 }

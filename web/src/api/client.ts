@@ -114,6 +114,7 @@ export class Client {
       endpoints: this.endpoints,
       readiness: this.readiness,
       direct: !!options.RTCPeerConnection,
+      hibernates: "supervised" in options.WebSocket,
       privacy: options.privacy,
       own: () => this.own,
       login: () => options.first.stub.login,

@@ -39,6 +39,7 @@ export interface PortOptions {
   endpoints: EndpointTable;
   readiness: Readiness;
   direct: boolean;
+  hibernates: boolean;
   privacy: Privacy;
   /** The runtime's own endpoint. */
   own(): Inbox;
@@ -157,8 +158,8 @@ export class RuntimePort implements Port {
     if (this.#addressRules || switchesFeeds) this.tell("recheck");
   }
 
-  feedMode(): "encrypted" | "plain" | undefined {
-    if (this.hasPolicy) return undefined;
+  feedMode(mayIdle?: boolean): "encrypted" | "plain" | undefined {
+    if (this.hasPolicy || (mayIdle && this.#options.hibernates)) return undefined;
     return this.#options.privacy.mode === "off" ? "plain" : "encrypted";
   }
 

@@ -102,6 +102,7 @@ export class NodeLink {
     let wait: number | undefined = firstWait;
     this.#held = true;
     return class implements Port {
+      static readonly supervised = true;
       readonly readyState = 1;
       readonly bufferedAmount = 0;
       readonly supervised = true;

@@ -122,8 +122,11 @@ export interface Port {
   learnPrekey?(address: string, prekey: string): void;
   /** Whether the pins or the policy may treat a service's address unlike others of its domain. */
   hasRulesFor(service: string): boolean;
-  /** How the runtime takes feeds that the node writes straight to the socket. Undefined while it takes none. */
-  feedMode?(): "encrypted" | "plain" | undefined;
+  /**
+   * How the runtime takes feeds that the node writes straight to the socket. Undefined while it takes none. One that
+   * hibernates takes none for a caller that `mayIdle`, because the timer of a feed's key would keep it awake.
+   */
+  feedMode?(mayIdle?: boolean): "encrypted" | "plain" | undefined;
   /**
    * Passes the packets of such a feed to `apply`, which returns false for one that it cannot use, or a promise that
    * its report waits for. `key` is in hex. Returns a function that stops it.

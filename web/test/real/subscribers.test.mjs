@@ -56,3 +56,50 @@ test("a subscriber is warned after a restart, and receives again by then", async
   await me.topic("news.a").publish("after");
   assert.deepEqual(await got, ["after"]);
 });
+
+test("a subscriber gets each group once and in order, through failures, delays and an outage", async (t) => {
+  t.mock.method(console, "error", () => undefined);
+  const sockets = [];
+  let offline = false;
+  class Breakable extends WebSocket {
+    constructor(...given) {
+      if (offline) throw new Error("offline");
+      super(...given);
+      sockets.push(this);
+    }
+  }
+  const me = await node.join(t, { WebSocket: Breakable });
+  const backend = await node.join(t);
+  const warnings = [];
+  me.on("warning", ({ code }) => warnings.push(code));
+  const numbers = [...Array(400).keys()];
+  const got = collect(numbers.length);
+  await me.topic("tunnel").subscribe(async ({ value, redelivered }) => {
+    if (value.n % 90 === 1) await sleep(300); // the node then needs a request
+    if (value.n % 70 === 2 && !redelivered) throw new Error("failed");
+    got.add(value.n);
+  });
+  const publish = async (part) => {
+    for (const n of part) {
+      const padding = "x".repeat(n % 99 === 50 ? 100_000 : 0);
+      await backend.topic("tunnel").publish({ n, padding }, { group: `g${n % 3}` });
+    }
+  };
+  // The job moves to the backend when the node has given up waiting for the subscriber.
+  const taken = collect();
+  const returned = collect();
+  await me.queue("tunnel-job").consume(() => new Promise(() => taken.add(1)));
+  await backend.queue("tunnel-job").send(1);
+  await taken;
+  await backend.queue("tunnel-job").consume(() => returned.add(1));
+
+  await publish(numbers.slice(0, 200));
+  offline = true;
+  for (const socket of sockets) socket.terminate();
+  await returned;
+  await publish(numbers.slice(200));
+  offline = false;
+  const byGroup = (all) => all.toSorted((a, b) => (a % 3) - (b % 3));
+  assert.deepEqual(byGroup(await got), byGroup(numbers));
+  assert.ok(!warnings.includes("missed"));
+});

@@ -14,6 +14,7 @@ import { selectorOf } from "./properties.ts";
 import { Renewals } from "./renewals.ts";
 import { type Head, type Requests, retryDelay } from "./requests.ts";
 import { ReturnedGroups } from "./returned-groups.ts";
+import { SeenDeliveries } from "./seen-deliveries.ts";
 import { TopicFeed } from "./topic-feed.ts";
 
 const closeWait = 5000;
@@ -50,9 +51,7 @@ export class QueueConsumer {
   readonly #atMostOneLeft = deferred();
   readonly #idle = deferred();
   readonly #withdrawal = new AbortController();
-  // Of the latest delivery. The node repeats deliveries after an outage.
-  #epoch: number | undefined;
-  #delivery = 0;
+  readonly #seen = new SeenDeliveries();
   #workers = 0;
   // Resolves when the latest worker has run out of messages.
   #worked: Promise<void> | undefined;
@@ -91,7 +90,7 @@ export class QueueConsumer {
         selector,
         passive: true,
         receipts,
-        socket: receipts ? port.feedMode?.() : undefined,
+        socket: receipts ? port.feedMode?.(true) : undefined,
         progress: this.#feed.items.stream ? this.#feed.disclose() : undefined,
         confirms: durable ? true : undefined,
       };
@@ -166,9 +165,8 @@ export class QueueConsumer {
   }
 
   #add(job: Job, handled?: () => void): boolean {
-    if (job.epoch && job.epoch === this.#epoch && job.delivery <= this.#delivery) return false;
-    this.#epoch = job.epoch;
-    this.#delivery = job.delivery;
+    const isNew = this.#seen.add(job);
+    if (!isNew) return false;
     this.#prefetched.push({ job, renewals: this.#lease.requested, handled });
     if (this.#workers < this.#concurrency) this.#worked = this.#work();
     if (this.#leased) this.#renewals.schedule();

@@ -1,0 +1,29 @@
+import type { Job } from "./delivered.ts";
+
+// The highest credit.
+const maxSkipped = 4096;
+
+/** Recognises the deliveries that the node repeats after an outage. */
+export class SeenDeliveries {
+  // A session may give up on one delivery, and still pass on the next.
+  readonly #skipped = new Set<number>();
+  #epoch = 0;
+  #last = 0;
+
+  /** Whether the delivery is new. */
+  add({ epoch, delivery }: Job): boolean {
+    if (!epoch || delivery <= epoch) return true; // a node that repeats deliveries numbers them from its epoch
+    if (epoch !== this.#epoch) {
+      this.#epoch = epoch;
+      this.#last = epoch;
+      this.#skipped.clear();
+    }
+    if (delivery <= this.#last) return this.#skipped.delete(delivery);
+    for (let n = Math.max(this.#last + 1, delivery - maxSkipped); n < delivery; n++) {
+      this.#skipped.add(n);
+      if (this.#skipped.size > maxSkipped) this.#skipped.delete(this.#skipped.keys().next().value!);
+    }
+    this.#last = delivery;
+    return true;
+  }
+}
