@@ -63,9 +63,9 @@ test("a subscriber gets each group once and in order, through failures, delays a
   let offline = false;
   class Breakable extends WebSocket {
     constructor(...given) {
-      if (offline) throw new Error("offline");
       super(...given);
       sockets.push(this);
+      if (offline) queueMicrotask(() => this.terminate());
     }
   }
   const me = await node.join(t, { WebSocket: Breakable });
