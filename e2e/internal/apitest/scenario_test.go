@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/control"
@@ -45,7 +46,7 @@ func play(t reporter, sys system, seed int) {
 	}
 	steps := []func(){s.traffic, s.changeEndpoint, s.restartIdle, s.restartBusy, s.blockListener, s.useDestination}
 	if routed {
-		steps = append(steps, s.loseSockets, s.loseSockets, s.loseSockets)
+		steps = append(steps, s.loseSockets, s.loseSockets, s.loseSockets, s.interruptSubscriber, s.interruptSubscriber)
 	}
 	for range 4 {
 		pick(s.random, steps...)()
@@ -268,5 +269,35 @@ func (s *scenario) useDestination() {
 	}
 	if !slices.Equal(got, bodies) {
 		s.t.fault(altered, "%s delivered %q, want %q", name, got, bodies)
+	}
+}
+
+// interruptSubscriber breaks a subscriber's socket amid small and large messages. It must get each once and in order.
+func (s *scenario) interruptSubscriber() {
+	s.syncWithNode()
+	name := testbed.Unique("topic:///d")
+	producer, consumer := s.choose().owner, s.choose().owner
+	s.note("%s from %s to %s, whose socket breaks", name, producer.options.Name, consumer.options.Name)
+	consumer.Do("consume", name)
+	var bodies, got []string
+	breakAt := s.random.IntN(8)
+	for i := range 8 {
+		if i == breakAt {
+			pick(s.random, consumer.router.Cut, consumer.router.Forget)()
+		}
+		padding := strings.Repeat(".", pick(s.random, 0, 0, 0, 3000, 80_000))
+		bodies = append(bodies, fmt.Sprintf(`{"n":%d,"p":%q}`, i, padding))
+		id := producer.Post(control.Call{Kind: "publish", To: name, Form: s.form(), Body: bodies[i]})
+		expectSuccess(s.t, producer.Await(control.Settled, id))
+	}
+	// An idle program would find out by heartbeat, which takes too long for many seeds.
+	id := consumer.Post(control.Call{Kind: "publish", To: name, Form: "json", Body: "{}"})
+	expectSuccess(s.t, consumer.Await(control.Settled, id))
+	bodies = append(bodies, "{}")
+	for _, e := range consumer.Find(len(bodies), func(e control.Event) bool { return e.To == name }) {
+		got = append(got, e.Body)
+	}
+	if !slices.Equal(got, bodies) {
+		s.t.fault(altered, "%s delivered %.10q, want %.10q", name, got, bodies)
 	}
 }
