@@ -1,7 +1,6 @@
 package roomwire
 
 import (
-	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -36,9 +35,14 @@ func ParsePosition(text string) (p LogPosition, ahead [][2]uint64, ok bool) {
 
 // FormatPosition undoes ParsePosition.
 func FormatPosition(p LogPosition, ahead map[uint64]uint64) string {
-	text := fmt.Appendf(nil, "%d.%d", p.Run, p.Index)
+	text := strconv.AppendUint(make([]byte, 0, 40), p.Run, 10)
+	text = append(text, '.')
+	text = strconv.AppendUint(text, p.Index, 10)
+	if len(ahead) == 0 { // sorting allocates even then
+		return string(text)
+	}
 	for _, writer := range slices.Sorted(maps.Keys(ahead)) {
-		text = fmt.Appendf(text, ".%d-%d", writer, ahead[writer])
+		text = append(text, "."+FormatEntryID(writer, ahead[writer])...)
 	}
 	return string(text)
 }

@@ -103,6 +103,7 @@ func (r *Receiver[H]) pass(items []Item[H], receipt Receipt) {
 
 func (r *Receiver[H]) decode(records []byte, onSocket bool) (items []Item[H], err error) {
 	item := r.item
+	items = make([]Item[H], 0, countItems(records))
 	for len(records) > 0 {
 		kind, content, rest, err := feedwire.ReadRecord(records)
 		switch {
@@ -126,6 +127,17 @@ func (r *Receiver[H]) decode(records []byte, onSocket bool) (items []Item[H], er
 	}
 	r.item = item
 	return items, nil
+}
+
+func countItems(records []byte) (count int) {
+	for len(records) > 0 {
+		kind, _, rest, _ := feedwire.ReadRecord(records) // nothing remains after an error
+		if kind == feedwire.Body {
+			count++
+		}
+		records = rest
+	}
+	return count
 }
 
 func (r *Receiver[H]) welcome(content []byte) error {

@@ -1,7 +1,6 @@
 package rooms
 
 import (
-	"encoding/json"
 	"errors"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
@@ -116,8 +115,7 @@ func (r *sharedRead) read(key pageKey) *sharedPage {
 	if err != nil || !continues {
 		return page
 	}
-	head, _ := json.Marshal(answer) // has only plain fields
-	page.item = feed.NewItem(head, payload)
+	page.item = feed.NewItem(roomwire.EncodeFeedPage(answer, payload))
 	page.run = answer.Run
 	page.state = stateOf(&answer)
 	page.atEnd = answer.Reached >= answer.End

@@ -107,7 +107,7 @@ export class ItemFeed<Head> {
   }
 }
 
-function readNumber(bytes: Bytes): [value: number, rest: Bytes] {
+export function readNumber(bytes: Bytes): [value: number, rest: Bytes] {
   const number = readVarint(bytes, 0);
   if (!number) throw new Error("malformed feed packet");
   return [number[0], bytes.subarray(number[1])];

@@ -117,7 +117,8 @@ func (x *pushes) receive(p page) {
 // takePacket keeps the pages of a feed's packet, whose numbers are those of pushes.
 func (x *pushes) takePacket(packet feed.Packet[roomwire.LogAnswer]) {
 	for _, item := range packet.Items {
-		p := page{LogAnswer: *item.Head, payload: item.Body}
+		p := page{LogAnswer: *item.Head}
+		p.payload, p.err = roomwire.ReadFeedPage(&p.LogAnswer, item.Body)
 		p.Push = item.Number
 		p.Next = item.Number + 1
 		x.receive(p)

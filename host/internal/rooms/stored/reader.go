@@ -111,16 +111,23 @@ func (r *reader) run(ctx context.Context) error {
 	defer cancel()
 	r.fresh = newFreshness(r.log.envelopes, &r.cursor)
 	pages := make(chan page, 1)
+	jobs := make(chan func(), 1)
+	defer close(jobs)
+	fetches.Go(func() { // one goroutine for all pages, because each new one would have to grow its stack
+		for job := range jobs {
+			job()
+		}
+	})
 	for pause := time.Duration(0); ; {
 		marks := r.wantsMarks()
 		q := r.request(marks)
 		pausing, endPause := context.WithCancel(ctx)
-		fetches.Go(func() {
+		jobs <- func() {
 			if pause > 0 {
 				layer.Sleep(pausing, r.log.room.Port, pause)
 			}
 			pages <- r.fetch(ctx, q)
-		})
+		}
 		p := r.await(pages, endPause)
 		endPause()
 		if r.stopped || p.err != nil {

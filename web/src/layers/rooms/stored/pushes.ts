@@ -1,4 +1,4 @@
-import { ItemFeed, type SessionPacket } from "../../item-feed.ts";
+import { type Item, ItemFeed, readNumber, type SessionPacket } from "../../item-feed.ts";
 import type { Port } from "../../port.ts";
 import type { LogService, ReadRequest } from "./service.ts";
 import { type Answer, randomId } from "./wire.ts";
@@ -33,8 +33,7 @@ export class Pushes {
     this.#port = port;
     this.#service = service;
     this.#feed = new ItemFeed(port, ({ items }) => {
-      for (const { number, head, body } of items)
-        this.receive({ ...head, push: number, next: number + 1, payload: body });
+      for (const item of items) this.receive(readPage(item));
       return true;
     });
   }
@@ -104,4 +103,15 @@ export class Pushes {
     const socket = request.follow ? this.#port.feedMode?.() : undefined;
     return this.#service.call({ ...request, socket, reader: this.reader, next: this.#next }, undefined, wanted);
   }
+}
+
+// The numbers that change with each entry begin an item's body.
+function readPage({ number, head, body }: Item<Answer>): Answer {
+  const [index, afterIndex] = readNumber(body);
+  const [end, afterEnd] = readNumber(afterIndex);
+  const [trimmed, afterTrimmed] = readNumber(afterEnd);
+  const [entries, afterEntries] = readNumber(afterTrimmed);
+  const [entryBytes, payload] = readNumber(afterEntries);
+  const info = { ...head.info, entries, entryBytes };
+  return { ...head, index, end, trimmed, info, payload, push: number, next: number + 1 };
 }
