@@ -136,8 +136,9 @@ func (r *request) chooseSender(cons *consumer, from destinations.Resolution, opt
 	options.RetriesAlone = cons.recalls
 	_, tracks := r.service.Runtime.(TrackingRuntime)
 	receipts := r.Receipts && tracks && cons.recalls && private
-	if feeds := r.service.feeds; receipts && r.Socket != "" && feeds != nil && feeds.feeder.Reaches(r.runtime) {
-		cons.feed = newFeedSender(cons, r.Credit > 0)
+	feeds := r.service.feedsOf(cons.at)
+	if receipts && r.Socket != "" && feeds != nil && feeds.feeder.Reaches(r.runtime) {
+		cons.feed = newFeedSender(cons, feeds, r.Credit > 0)
 		options.Flusher = feeds
 		return
 	}

@@ -30,8 +30,8 @@ type feedSender struct {
 	stopped     bool
 }
 
-func newFeedSender(cons *consumer, fixedWindow bool) *feedSender {
-	s := &feedSender{consumer: cons, all: cons.service.feeds, fixedWindow: fixedWindow}
+func newFeedSender(cons *consumer, all *topicFeeds, fixedWindow bool) *feedSender {
+	s := &feedSender{consumer: cons, all: all, fixedWindow: fixedWindow}
 	s.pending.last = cons.epoch
 	s.pending.load.concurrency = 1
 	return s

@@ -57,7 +57,7 @@ type Service struct {
 	Budget   *budget.Budget      // for waiting requests and deliveries in transit; may be nil
 	Sessions Sessions            // nil if no MQTT server uses the Broker
 
-	feeds         *topicFeeds // nil unless StartFeeds was called
+	feeds         []*topicFeeds // nil unless StartFeeds was called
 	notStored     journal.Warning
 	admin         broker.Admin             // the Broker; nil if it is not one
 	subscriptions broker.SubscriptionAdmin // the Broker; nil if it is not one

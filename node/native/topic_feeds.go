@@ -2,7 +2,9 @@ package native
 
 import (
 	"encoding/json"
+	"hash/crc32"
 	"sync"
+	"time"
 
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/internal/fanout"
@@ -11,13 +13,23 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// topicFeeds has what all feedSenders share.
+// feedShards is the number of topicFeeds. They send in parallel, so a topic seldom waits for the rounds of a busy one.
+const feedShards = 8
+
+// The limits of awaitPublishers.
+const (
+	longRound = 4 * time.Millisecond
+	maxPause  = 10 * time.Millisecond
+	maxPauses = 8
+)
+
+// topicFeeds has what the feedSenders of some topics share.
 type topicFeeds struct {
 	broker  broker.Broker
 	runtime nodeRuntime
 	feeder  *feed.Feeder
 
-	mu        sync.Mutex              // guards the following, and all feedSenders
+	mu        sync.Mutex              // guards the following, and those feedSenders
 	encoded   map[encoding]*feed.Item // emptied after each round
 	unflushed []*feedSender           // those with new deliveries
 	granting  []*feedSender           // those that have work for the broker after this round
@@ -32,10 +44,21 @@ type encoding struct {
 // StartFeeds lets plain subscriptions use feeds until done is closed. It is for the node's own runtime, and must
 // precede the first Handle.
 func (s *Service) StartFeeds(done <-chan struct{}, hub *fanout.Hub, connections *feed.Connections) {
-	all := &topicFeeds{broker: s.Broker, runtime: s.Runtime.(nodeRuntime)}
-	all.feeder = feed.NewFeeder(feed.Options{Locked: all.locked, Hub: hub, Connections: connections, Send: all.send})
-	s.feeds = all
-	go all.feeder.Run(done)
+	for range feedShards {
+		all := &topicFeeds{broker: s.Broker, runtime: s.Runtime.(nodeRuntime)}
+		options := feed.Options{Locked: all.locked, Hub: hub, Connections: connections, Send: all.send}
+		all.feeder = feed.NewFeeder(options)
+		s.feeds = append(s.feeds, all)
+		go all.feeder.Run(done)
+	}
+}
+
+// feedsOf returns the shard for the subscribers of a topic or pattern, or nil without StartFeeds.
+func (s *Service) feedsOf(at string) *topicFeeds {
+	if len(s.feeds) == 0 {
+		return nil
+	}
+	return s.feeds[crc32.ChecksumIEEE([]byte(at))%feedShards]
 }
 
 func (all *topicFeeds) locked(action func()) {
@@ -83,6 +106,7 @@ func (all *topicFeeds) send(round feed.Round) {
 	if len(round.Session)+len(round.Socket) > 0 {
 		err = broker.Sync(all.broker)
 	}
+	began := time.Now()
 	if err == nil {
 		all.feeder.Send(round)
 	} else {
@@ -100,4 +124,22 @@ func (all *topicFeeds) send(round feed.Round) {
 	for _, s := range granting {
 		s.grant()
 	}
+	all.awaitPublishers(time.Since(began))
+}
+
+// awaitPublishers delays the round after a long one while the broker is still copying messages to the subscriptions.
+// Small packets would otherwise take the processor time that a backlog of publishes needs.
+func (all *topicFeeds) awaitPublishers(roundTime time.Duration) {
+	if roundTime < longRound {
+		return
+	}
+	for pauses := 0; pauses < maxPauses && all.isPublishing(); pauses++ {
+		time.Sleep(min(roundTime/4, maxPause))
+	}
+}
+
+func (all *topicFeeds) isPublishing() bool {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	return len(all.unflushed) > 0
 }

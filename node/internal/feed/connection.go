@@ -62,6 +62,7 @@ type Connection struct {
 
 	mu         sync.Mutex
 	waiting    []*Feed
+	turns      uint64    // counts the packets that have entered the window
 	reportedAt time.Time // when any of the feeds last had a report
 }
 
@@ -104,6 +105,8 @@ func (c *Connection) enter(f *Feed, via Path) bool {
 	defer c.mu.Unlock()
 	if c.BytesInFlight() < c.window(via) || f.hasTurn {
 		f.hasTurn = false
+		c.turns++
+		f.lastTurn = c.turns
 		return true
 	}
 	if !f.awaitsWindow {
@@ -129,17 +132,20 @@ func (c *Connection) remove(p *Packet) {
 	if len(c.waiting) == 0 || c.BytesInFlight() >= c.window(OverSocket) {
 		return
 	}
-	passed := false
+	var longest *Feed // of another feeder, the one that has not sent for the longest time
 	for _, f := range c.waiting {
 		f.awaitsWindow = false
 		if f.feeder == p.feed.feeder {
 			f.Schedule()
 			continue
 		}
-		// The caller's own feeds would always refill the window before another service's round begins.
-		f.hasTurn = !passed
-		passed = true
+		if longest == nil || f.lastTurn < longest.lastTurn {
+			longest = f
+		}
 		f.feeder.Later(f.Schedule)
+	}
+	if longest != nil { // the caller's own feeds would always refill the window before another feeder's round begins
+		longest.hasTurn = true
 	}
 	c.waiting = nil
 }

@@ -32,6 +32,7 @@ type Feed struct {
 	// Connection.mu guards these fields.
 	awaitsWindow bool // the feed is in Connection.waiting
 	hasTurn      bool // it may send one packet even if the shared window is full again
+	lastTurn     uint64
 }
 
 // Connection returns what the feed shares with the client's other feeds.
