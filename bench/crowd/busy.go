@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"runtime"
 	"slices"
@@ -9,14 +8,9 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/hyroute/hyroute/host"
 )
 
-const (
-	busySize  = 200
-	asideRate = 10
-)
+const busySize = 200
 
 // delays records how late the messages of a steady load arrive. Each has the time at which it was due.
 type delays struct {
@@ -61,49 +55,37 @@ func (c *crowd) sendSteadily(send func(string) error, rate int, start time.Time)
 	}
 }
 
-// measureBusy has every sender keep up the plan's rate.
-func measureBusy(ctx context.Context, c *crowd) error {
-	var aside delays
-	sendAside, err := openAside(ctx, c, &aside)
-	if err != nil {
-		return err
-	}
-	runtime.GC()
-	time.Sleep(settleTime / 4)
-	before := c.site.cpu()
-	began := time.Now()
-	go c.sendSteadily(sendAside, asideRate, began)
-	for i, send := range c.senders {
-		offset := time.Duration(i) * time.Second / time.Duration(c.rate*len(c.senders))
-		go c.sendSteadily(send, c.rate, began.Add(offset))
-	}
-	want := messagesAt(c.rate) * len(c.receivers)
-	for c.delays.count() < want && c.err() == nil && time.Since(began) < *busyTime+roundLimit {
+func (c *crowd) awaitDeliveries(want int, start time.Time) {
+	for c.delays.count() < want && c.err() == nil && time.Since(start) < *busyTime+roundLimit {
 		time.Sleep(20 * time.Millisecond)
-	}
-	used := c.site.cpu() - before
-	fmt.Printf("  delivery: %.1f us; %v\n", float64(used.Microseconds())/float64(want), c.delays)
-	if !c.has("centrifugo") {
-		fmt.Printf("  unrelated topic: %v\n", &aside)
 	}
 	if got := c.delays.count(); got != want {
 		c.fail(fmt.Errorf("%d deliveries, want %d", got, want))
 	}
-	return c.err()
 }
 
-// openAside subscribes to a topic that has nothing to do with the load, and returns how to publish to it.
-func openAside(ctx context.Context, c *crowd, aside *delays) (send func(string) error, err error) {
-	if c.has("centrifugo") {
-		return func(string) error { return nil }, nil
+// measureBusy has every sender keep up the plan's rate.
+func measureBusy(c *crowd) error {
+	runtime.GC()
+	start := time.Now().Add(settleTime / 4)
+	awaitUnrelated := func() error { return nil }
+	if !c.has("centrifugo") {
+		child, err := startUnrelated(c.site.addresses[0], start)
+		if err != nil {
+			return err
+		}
+		awaitUnrelated = child.Wait
 	}
-	me, err := host.Connect(ctx, "ws://"+c.site.addresses[0]+"/ws", host.Options{NoDirect: true})
-	if err != nil {
-		return nil, err
+	time.Sleep(time.Until(start))
+	before := c.site.cpu()
+	for i, send := range c.senders {
+		offset := time.Duration(i) * time.Second / time.Duration(c.rate*len(c.senders))
+		go c.sendSteadily(send, c.rate, start.Add(offset))
 	}
-	_, err = me.Topic("aside").Subscribe(ctx, func(m *host.Delivered) error {
-		aside.record(m.Text())
-		return nil
-	})
-	return func(text string) error { return me.Topic("aside").Publish(ctx, text) }, err
+	want := messagesAt(c.rate) * len(c.receivers)
+	c.awaitDeliveries(want, start)
+	used := c.site.cpu() - before
+	c.fail(awaitUnrelated())
+	fmt.Printf("  delivery: %.1f us; %v\n", float64(used.Microseconds())/float64(want), c.delays)
+	return c.err()
 }

@@ -100,9 +100,12 @@ func readPlan(text string) (p plan, err error) {
 func main() {
 	flag.Parse()
 	var err error
-	if flag.NArg() == 1 {
+	switch {
+	case isUnrelated():
+		err = runUnrelated(context.Background())
+	case flag.NArg() == 1:
 		err = runOne(flag.Arg(0))
-	} else {
+	default:
 		err = runAll(flag.Args())
 	}
 	if err != nil {

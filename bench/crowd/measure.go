@@ -33,7 +33,7 @@ func measure(ctx context.Context, c *crowd) error {
 		return err
 	}
 	if c.rate > 0 {
-		return measureBusy(ctx, c)
+		return measureBusy(c)
 	}
 	idleLoad := measureIdling(c, tab)
 	if err := measureDeliveries(c, idleLoad); err != nil {
