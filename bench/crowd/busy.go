@@ -10,8 +10,6 @@ import (
 	"time"
 )
 
-const busySize = 200
-
 // delays records how late the messages of a steady load arrive. Each has the time at which it was due.
 type delays struct {
 	mu  sync.Mutex
@@ -51,7 +49,7 @@ func (c *crowd) sendSteadily(send func(string) error, rate int, start time.Time)
 	for n := range messagesAt(rate) {
 		due := start.Add(time.Duration(n) * time.Second / time.Duration(rate))
 		time.Sleep(time.Until(due))
-		go func() { c.fail(send(fmt.Sprintf("%-*d", busySize, due.UnixNano()))) }()
+		go func() { c.fail(send(fmt.Sprintf("%-*d", *busySize, due.UnixNano()))) }()
 	}
 }
 
@@ -78,6 +76,7 @@ func measureBusy(c *crowd) error {
 	}
 	time.Sleep(time.Until(start))
 	before := c.site.cpu()
+	readBefore := c.site.bytesRead()
 	for i, send := range c.senders {
 		offset := time.Duration(i) * time.Second / time.Duration(c.rate*len(c.senders))
 		go c.sendSteadily(send, c.rate, start.Add(offset))
@@ -87,5 +86,9 @@ func measureBusy(c *crowd) error {
 	used := c.site.cpu() - before
 	c.fail(awaitUnrelated())
 	fmt.Printf("  delivery: %.1f us; %v\n", float64(used.Microseconds())/float64(want), c.delays)
+	if c.has("cluster") {
+		perMessage := (c.site.bytesRead() - readBefore) / int64(messagesAt(c.rate)*len(c.senders))
+		fmt.Printf("  the nodes read %d bytes for each message\n", perMessage)
+	}
 	return c.err()
 }

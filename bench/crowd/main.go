@@ -30,6 +30,7 @@ var (
 	centrifugoPath = flag.String("centrifugo", "", "the Centrifugo `binary`; without it, that server is left out")
 	idleTime       = flag.Duration("idle", 50*time.Second, "how long idling is measured; heartbeats take 10 and 25 s")
 	busyTime       = flag.Duration("busy", 10*time.Second, "how long a run with a rate lasts")
+	busySize       = flag.Int("bytes", 200, "the size of a message in a run with a rate")
 	rounds         = flag.Int("rounds", 10, "measured messages for each topic or room")
 )
 

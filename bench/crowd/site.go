@@ -97,6 +97,14 @@ func (s *site) memory() (total int64) {
 	return total
 }
 
+func (s *site) bytesRead() (total int64) {
+	for _, p := range s.processes {
+		read, _ := p.BytesRead()
+		total += read
+	}
+	return total
+}
+
 // load waits, and returns the share of a core that the servers used meanwhile.
 func (s *site) load(wait time.Duration) float64 {
 	before := s.cpu()
