@@ -151,6 +151,7 @@ type LogAnswer struct {
 	Next   uint64 `json:"next,omitempty"`   // the number of the push that continues this answer; 0 if none will
 	Empty  bool   `json:"empty,omitempty"`  // only Reader, Push and Next are set
 
+	Repeated bool `json:"-"`                  // append: the log has had the first entry before
 	Offset   int  `json:"offset,omitempty"`   // snapshot: the offset to send next, or the size when done
 	Replaced bool `json:"replaced,omitempty"` // the log now starts with this snapshot
 	Deleted  bool `json:"deleted,omitempty"`  // delete: there was such a log

@@ -1,6 +1,7 @@
 package rooms
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -55,6 +56,8 @@ type APIEntry struct {
 	// Writer, if set, is the client's name for a sequence of entries, in which this one has Number, counted from 1.
 	Writer string
 	Number uint64
+	// Reserve is called with a size in bytes, before a stored entry with that number is loaded.
+	Reserve func(int) error
 }
 
 // Append adds one entry. One with a number first waits for the previous number, until ctx ends. wait blocks until the
@@ -83,10 +86,28 @@ func (l *APILogs) Append(
 	} else {
 		answer, err = l.store.Append(&q, user, entry)
 	}
+	if answer.Repeated {
+		err = l.compareRepeat(q, entry, e.Reserve)
+	}
 	stored := l.confirm(err)
 	return func() (Appended, error) {
 		return Appended{id, roomwire.FormatPosition(answer.LogPosition, nil)}, <-stored
 	}
+}
+
+// compareRepeat refuses an entry if the log has another value under its number.
+func (l *APILogs) compareRepeat(q roomwire.LogRequest, entry []byte, reserve func(int) error) error {
+	q.Do = roomwire.LogFind
+	answer, payload, err := l.store.Read(&q, reserve)
+	if err != nil {
+		return err
+	}
+	found, err := roomwire.ReadLogRecords(payload, answer.Version)
+	if len(found) == 0 || found[0].Kind != roomwire.RecordEntries || bytes.Equal(found[0].Body, entry) {
+		return err
+	}
+	text := fmt.Sprintf("this writer has stored a different value as number %d; use a new name for each attempt", q.First)
+	return &refusal{422, "number-reused", text}
 }
 
 // namedWriter returns an ID in the range of the libraries' writers. Each user has names of its own.

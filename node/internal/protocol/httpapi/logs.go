@@ -54,6 +54,7 @@ func (s *Service) appendToLog(c *call) pending {
 	entry := rooms.APIEntry{
 		Form: c.value.form, Value: c.value.body, Whole: document || trim == "false",
 		Writer: c.query.Get("writer"), Number: uint64(c.number),
+		Reserve: func(size int) error { return c.reserve(s.options.Budget, size) },
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, c.timeout)
 	defer cancel()

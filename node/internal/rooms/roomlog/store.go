@@ -202,6 +202,7 @@ func (s *Store) append(q *roomwire.LogRequest, b *roomwire.LogBatch, numbered bo
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var l *log
+	var repeated bool
 	err = s.loader.change(func() (err error) {
 		if l, err = s.open(q); err != nil {
 			return err
@@ -211,6 +212,7 @@ func (s *Store) append(q *roomwire.LogRequest, b *roomwire.LogBatch, numbered bo
 		if !numbered {
 			b.Writer, b.First = l.nextUnnumbered()
 		}
+		repeated = l.writers.last(b.Writer) >= b.First
 		return l.append(*b, count, q, s.retention(q.Room))
 	})
 	if err != nil {
@@ -225,6 +227,7 @@ func (s *Store) append(q *roomwire.LogRequest, b *roomwire.LogBatch, numbered bo
 	a := s.answer(l, q.Room)
 	a.Run = l.runs[len(l.runs)-1].id
 	a.Index = l.end
+	a.Repeated = repeated
 	return a, nil
 }
 
