@@ -2,6 +2,8 @@ package p2p
 
 import (
 	"bytes"
+	"errors"
+	"io"
 	"sync"
 
 	"github.com/pion/webrtc/v4"
@@ -16,13 +18,17 @@ const (
 	maxDatagram    = 2 << 10
 	// maxDatagramBuffer bounds what waits and is unacknowledged. Newer values make a longer queue useless.
 	maxDatagramBuffer = 16 << 10
+	// datagramLifetime, in ms, lets pion repeat a lost datagram once. With no retransmissions, pion gives each one up as
+	// it sends it, and then answers every SACK with a FORWARD TSN, which draws another SACK.
+	datagramLifetime = 1
 )
 
-// datagramChannel is a connection's second data channel, which is unordered and never retransmits. The first side that
-// needs it opens it. It is not pre-negotiated, because pion makes such a channel reliable and ordered.
+// datagramChannel has a connection's unordered and unreliable data channels. Each side opens one for its own sending,
+// because the opener chooses the reliability. Both are read, because a peer of 0.7.0 may send on either. They are not
+// pre-negotiated, because pion makes such a channel reliable and ordered.
 type datagramChannel struct {
 	mu       sync.Mutex
-	mayOpen  bool // the peer reads datagrams, and no channel exists yet
+	mayOpen  bool // the peer reads datagrams, and this side has no channel yet
 	accepted bool // the peer has opened one
 	channel  *webrtc.DataChannel
 	raw      detached
@@ -60,10 +66,10 @@ func (d *datagramChannel) send(s *Stub, datagrams [][]byte) bool {
 }
 
 func (d *datagramChannel) open(s *Stub) {
-	options := &webrtc.DataChannelInit{Ordered: new(false), MaxRetransmits: new(uint16(0))}
+	options := &webrtc.DataChannelInit{Ordered: new(false), MaxPacketLifeTime: new(uint16(datagramLifetime))}
 	channel, err := s.connection.CreateDataChannel(datagramLabel, options)
 	if err == nil { // otherwise the connection is closing
-		channel.OnOpen(func() { d.read(s, channel) })
+		channel.OnOpen(func() { d.read(s, channel, true) })
 	}
 }
 
@@ -76,28 +82,32 @@ func (d *datagramChannel) accept(s *Stub, channel *webrtc.DataChannel) {
 		return
 	}
 	d.accepted = true
-	d.mayOpen = false
-	channel.OnOpen(func() { d.read(s, channel) })
+	channel.OnOpen(func() { d.read(s, channel, false) })
 }
 
-// read reports datagrams until the channel closes, or brings one that is too large.
-func (d *datagramChannel) read(s *Stub, channel *webrtc.DataChannel) {
+// read reports datagrams until the channel closes. It drops those that are too large.
+func (d *datagramChannel) read(s *Stub, channel *webrtc.DataChannel, own bool) {
 	raw, err := channel.Detach()
 	if err != nil {
 		return
 	}
 	defer raw.Close()
-	d.mu.Lock()
-	d.channel = channel
-	d.raw = raw
-	d.mu.Unlock()
+	if own {
+		d.mu.Lock()
+		d.channel = channel
+		d.raw = raw
+		d.mu.Unlock()
+	}
 	buffer := make([]byte, maxDatagram)
 	for {
 		n, _, err := raw.ReadDataChannel(buffer)
+		if errors.Is(err, io.ErrShortBuffer) {
+			n, err = discard(raw)
+		}
 		if err != nil {
 			return
 		}
-		if s.live() {
+		if s.live() && n <= maxDatagram {
 			s.emit(stubs.Datagram{Peer: s.id.peer, Data: bytes.Clone(buffer[:n])})
 		}
 	}

@@ -22,13 +22,16 @@ type network struct {
 	cut    atomic.Bool
 }
 
-func newNetwork(t *testing.T) *network {
+// newNetwork has a small delay, so that a test acts on an arrival before the answer to it arrives.
+func newNetwork(t *testing.T) *network { return newNetworkWith(t, time.Millisecond) }
+
+func newNetworkWith(t *testing.T, delay time.Duration) *network {
 	t.Helper()
 	n := &network{}
 	var err error
 	n.router, err = vnet.NewRouter(&vnet.RouterConfig{
 		CIDR: "10.0.0.0/24", LoggerFactory: logging.NewDefaultLoggerFactory(),
-		MinDelay: time.Millisecond, // so a test acts on an arrival before the answer to it arrives
+		MinDelay: delay,
 	})
 	if err != nil {
 		t.Fatal(err)
