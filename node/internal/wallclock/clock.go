@@ -27,6 +27,7 @@ type history struct {
 	Steps  []step        `json:"steps,omitempty"`  // oldest first
 	Behind time.Duration `json:"behind,omitempty"` // how far the clock went back, unless it has gone forward again
 	Last   time.Time     `json:"last"`             // the latest reading
+	Rooms  roomTimes     `json:"rooms,omitzero"`
 }
 
 // A Source reads the system clock, and how far it has been stepped in total since an arbitrary moment.

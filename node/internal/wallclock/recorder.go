@@ -34,6 +34,7 @@ type Recorder struct {
 	Logger *slog.Logger
 
 	stepped time.Duration // the Clock's total at the last report
+	rooms   roomTimes     // as last recorded
 }
 
 // Load gives the Clock the history of earlier runs. Call it before the Clock is used.
@@ -75,9 +76,10 @@ func (r *Recorder) record(due bool) {
 	h, stepped := r.Clock.snapshot()
 	by := stepped - r.stepped
 	r.stepped = stepped
-	if by == 0 && !due {
+	if by == 0 && !due && !h.Rooms.outdate(r.rooms) {
 		return
 	}
+	r.rooms = h.Rooms
 	err := r.write(h)
 	if by != 0 {
 		r.Logger.Warn("the system clock was stepped; stored data keeps its age", "by", by.Round(time.Second))
