@@ -33,6 +33,8 @@ type JoinOptions struct {
 	// Timeout has the node remove this member as lost when its runtime has not answered for so long, even on a slow link.
 	// Room.Connected is false before the others can see that. It is at least 1 s, or 0 for none (docs/games.md).
 	Timeout time.Duration
+	// HostEvents adds *HostChanged to the room's events.
+	HostEvents bool
 }
 
 // Latest wraps a value for Room.Broadcast or Room.Send. The value replaces undelivered values that have the same key
@@ -76,7 +78,9 @@ func (r *Runtime) Join(ctx context.Context, name string, o JoinOptions) (*Room, 
 	if o.Timeout != 0 && o.Timeout < roomwire.MinTimeout {
 		return nil, badOption("Timeout must be at least %v, got %v", roomwire.MinTimeout, o.Timeout)
 	}
-	options := rooms.Options{State: state, DirectLimit: directLimit, Secret: o.Secret, Timeout: o.Timeout}
+	options := rooms.Options{
+		State: state, DirectLimit: directLimit, Secret: o.Secret, Timeout: o.Timeout, HostEvents: o.HostEvents,
+	}
 	m, err := r.layers.rooms.Join(ctx, name, options)
 	if err != nil {
 		return nil, publicError(err)
@@ -101,8 +105,20 @@ func (r *Room) Others() []Member {
 	return slices.DeleteFunc(r.Members(), func(m Member) bool { return m.ID == self })
 }
 
-// IncompleteUntil returns the time until which Members may be incomplete after a restart of the node, because members
-// from before the restart may still return.
+// Complete reports whether Members lacks nobody. It is false unless the room is Connected, and while members return
+// after a restart of the node.
+func (r *Room) Complete() bool { return r.membership.Status().Complete }
+
+// WaitComplete waits until the member list is Complete. It fails if ctx or the membership ends first.
+func (r *Room) WaitComplete(ctx context.Context) error {
+	return r.publicError(r.membership.WaitComplete(ctx))
+}
+
+// Host returns the longest-standing member that may write. Its ID is empty if there is none, or the list is not
+// Complete. With JoinOptions.Timeout, two members never both take themselves for the host (docs/games.md).
+func (r *Room) Host() Member { return Member(r.membership.Status().Host) }
+
+// IncompleteUntil estimates until when members are returning after a restart of the node. Complete gives the fact.
 func (r *Room) IncompleteUntil() time.Time { return r.membership.Status().IncompleteUntil }
 
 // Direct reports whether this member sends a copy of a message to each other member itself. Otherwise the node makes

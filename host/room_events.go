@@ -18,8 +18,8 @@ type Member struct {
 	ReadOnly bool // the member receives, but cannot send
 }
 
-// A RoomEvent is a *RoomMessage, *MemberJoined, *MemberLeft, *MemberChanged or *RoomGap. Only the pointer types
-// implement RoomEvent, so a type switch that omits the * does not compile.
+// A RoomEvent is a *RoomMessage, *MemberJoined, *MemberLeft, *MemberChanged, *HostChanged or *RoomGap. Only the pointer
+// types implement RoomEvent, so a type switch that omits the * does not compile.
 type RoomEvent interface{ roomEvent() }
 
 // MemberJoined reports a member that joined after this one. Room.Members may list the member before the event is read.
@@ -34,6 +34,10 @@ type MemberLeft struct {
 // MemberChanged reports another member's new state, or that ReadOnly has changed for any member, also for this one.
 type MemberChanged struct{ Member Member }
 
+// HostChanged reports a first or another Room.Host, the same one again, or with an empty ID none. It needs
+// JoinOptions.HostEvents.
+type HostChanged struct{ Host Member }
+
 // RoomGap reports that messages of a member were missed, or of any member if Member.ID is empty.
 type RoomGap struct{ Member Member }
 
@@ -43,6 +47,7 @@ type RoomMessage struct {
 	Path      Path
 	Broadcast bool   // false if the value was sent to this member alone
 	Latest    string // the key, if the value was sent as a Latest
+	FromHost  bool   // the room's host has sent it, in its present term
 
 	form message.Form
 	body []byte
@@ -52,6 +57,7 @@ func (*RoomMessage) roomEvent()   {}
 func (*MemberJoined) roomEvent()  {}
 func (*MemberLeft) roomEvent()    {}
 func (*MemberChanged) roomEvent() {}
+func (*HostChanged) roomEvent()   {}
 func (*RoomGap) roomEvent()       {}
 
 // Bytes is like Message.Bytes.
@@ -82,10 +88,13 @@ func roomEventOf(e *rooms.Event) RoomEvent {
 		return &MemberLeft{member, e.Reason}
 	case rooms.Changed:
 		return &MemberChanged{member}
+	case rooms.HostChanged:
+		return &HostChanged{member}
 	case rooms.Gap:
 		return &RoomGap{member}
 	}
 	return &RoomMessage{
-		Member: member, Path: Path(e.Path), Broadcast: e.Slot.To == 0, Latest: e.Slot.Key, form: e.Form, body: e.Body,
+		Member: member, Path: Path(e.Path), Broadcast: e.Slot.To == 0, Latest: e.Slot.Key, FromHost: e.FromHost,
+		form: e.Form, body: e.Body,
 	}
 }

@@ -85,6 +85,7 @@ type Request struct {
 	Forward bool            `json:"forward,omitempty"` // Join: the member understands Answer.Joined
 	Socket  string          `json:"socket,omitempty"`  // Join, Sync: how the member takes its feed on the socket
 	Timeout int64           `json:"timeout,omitempty"` // Join: ms without an answer after which the member is lost
+	Marks   bool            `json:"marks,omitempty"`   // Join: the member knows Mark, Has and Flushed
 
 	// In a rejoin, the following fields describe the member's previous membership.
 	Number  uint64   `json:"number,omitempty"` // in Remove: the number of the member to remove
@@ -92,6 +93,10 @@ type Request struct {
 	Digest  uint32   `json:"digest,omitempty"`  // the sum of all member numbers in its list, modulo 2^32
 	Away    int64    `json:"away,omitempty"`    // milliseconds since the member lost the node
 	Removed []string `json:"removed,omitempty"` // IDs it removed, which a restarted node has forgotten
+	View    uint64   `json:"view,omitempty"`    // the highest member number or term that it knows
+	Mark    uint64   `json:"mark,omitempty"`    // the highest Event.Mark that it has seen
+	Has     uint64   `json:"has,omitempty"`     // the mark up to which it is sure to lack nothing
+	Flushed bool     `json:"flushed,omitempty"` // it got the event Flushed
 }
 
 // An Answer is the response to a Request or a Packet.
@@ -104,6 +109,7 @@ type Answer struct {
 	Joined  bool   `json:"joined,omitempty"`  // that service has already admitted the member
 	Lease   int64  `json:"lease,omitempty"`   // with a timeout: for so many ms, the member will not be lost
 	Number  uint64 `json:"number,omitempty"`  // the number of that member
+	Term    uint64 `json:"term,omitempty"`    // Join, Sync: all earlier terms have ended
 	Reason  string `json:"reason,omitempty"`
 	Text    string `json:"text,omitempty"`
 }
@@ -115,14 +121,16 @@ const NotMember = "not-member"
 const (
 	Welcome  = "welcome"  // Number is the receiver's; the member list follows
 	Present  = "member"   // a member is present, or has changed its state
-	Complete = "complete" // members that were not listed since Welcome are gone
+	Complete = "complete" // members that were not listed since Welcome are gone; otherwise like NewHost
 	Ready    = "ready"    // the other members have been told of the receiver
 	Left     = "leave"    // with the receiver's own Number: it was removed
 	NewTerms = "terms"    // the receiver's Terms have changed
 	Progress = "progress"
-	Moved    = "moved" // the service no longer hosts the room
-	NewOwner = "owner" // the log service has restarted
-	Ping     = "ping"  // a member with a timeout must sync
+	Moved    = "moved"   // the service no longer hosts the room
+	NewOwner = "owner"   // the log service has restarted
+	Ping     = "ping"    // a member with a timeout must sync
+	NewHost  = "host"    // Number, which is 0 for none, is the host in this Term
+	Flushed  = "flushed" // the service stops, and has no more messages
 )
 
 // Reasons of a Left event.
@@ -174,6 +182,11 @@ type Event struct {
 	Prekey  string          `json:"prekey,omitempty"`  // Present: the prekey of the member's runtime
 	Feed    uint64          `json:"feed,omitempty"`    // Welcome: the number of the feed on the socket
 	Key     string          `json:"key,omitempty"`     // Welcome: the key of that feed, in hex
+	Term    uint64          `json:"term,omitempty"`    // Complete, NewHost
+	Mark    uint64          `json:"mark,omitempty"`    // Complete, Left: identifies an event that nobody would repeat
+	Missed  bool            `json:"missed,omitempty"`  // Complete: the receiver has resumed, but may lack messages
+	Sure    bool            `json:"sure,omitempty"`    // Complete: it lacks none, even of members that have not returned
+	Hosts   bool            `json:"hosts,omitempty"`   // Welcome: the node appoints hosts, and Complete ends the Wait
 	Terms                   // the receiver's; in Present, only ReadOnly of the listed member
 }
 

@@ -28,6 +28,8 @@ func readEvent(text []byte, e *Event) error {
 	e.Reached = r.number(`,"reached":`)
 	e.Settled = r.number(`,"settled":`)
 	e.Prekey = r.text(`,"prekey":"`)
+	e.Term = r.number(`,"term":`)
+	e.Mark = r.number(`,"mark":`)
 	if string(r.rest) == "}" && utf8.Valid(text) {
 		return nil
 	}
@@ -50,7 +52,7 @@ func (r *eventReader) skip(prefix string) bool {
 
 func (r *eventReader) eventType() string {
 	name := r.unescaped(`{"type":"`)
-	for _, known := range [...]string{Present, Left, Progress, Complete, Ready} {
+	for _, known := range [...]string{Present, Left, Progress, Complete, Ready, NewHost} {
 		if string(name) == known {
 			return known
 		}

@@ -15,5 +15,6 @@ func (s *Server) watchClock(ctx context.Context) {
 	}
 	recorder := &wallclock.Recorder{Clock: s.services.clock, File: s.storage.folder, Logger: s.config.Logger}
 	recorder.Load()
+	s.services.runs = s.services.clock
 	s.group.Go(func() { recorder.Run(ctx) })
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/feed"
 	"github.com/hyroute/hyroute/node/internal/logouts"
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp"
+	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/node/internal/wallclock"
 	"github.com/hyroute/hyroute/node/mqtt"
 	"github.com/hyroute/hyroute/node/native"
@@ -45,6 +46,7 @@ type Services struct {
 	windows *feed.Connections
 	logouts *logouts.Table
 	clock   *wallclock.Clock
+	runs    rooms.RunRecord // nil unless the clock is recorded
 	events  *eventSources   // nil if the node publishes no events
 	rooms   *nodeRooms      // nil on a single node
 	network *memnet.Network // nil, except in tests

@@ -103,7 +103,7 @@ func (n *nodeRooms) leave() {
 func roomOptions(s Services, grace time.Duration) rooms.Options {
 	return rooms.Options{
 		Auth: s.Auth, Resolver: s.Resolver, Budget: s.Budget, Grace: grace, Prekey: s.node.Prekey,
-		Observer: s.events.roomObserver(), Feeds: s.node.Feeds(), Connections: s.windows,
+		Observer: s.events.roomObserver(), Feeds: s.node.Feeds(), Connections: s.windows, Runs: s.runs,
 		Recheck: s.node.Recheck, WatchConnections: s.node.WatchConnections, GraceExtension: s.node.GraceExtension,
 	}
 }

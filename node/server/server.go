@@ -213,6 +213,9 @@ func (s *Server) Close() {
 		s.config.Logger.Info("shutting down")
 		time.Sleep(s.config.DrainDelay)
 		s.services.rooms.leave()
+		if q := s.owner.current.Load(); q != nil {
+			q.native.rooms.Flush()
+		}
 		s.services.events.stopping()
 		s.services.Auth.Drain()
 		if q := s.owner.current.Load(); q != nil {

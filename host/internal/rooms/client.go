@@ -38,6 +38,7 @@ type Options struct {
 	DirectLimit int
 	Secret      string        // empty for none
 	Timeout     time.Duration // 0 for none
+	HostEvents  bool
 }
 
 // Join enters a room, and returns when the member list is known.

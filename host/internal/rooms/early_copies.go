@@ -20,6 +20,7 @@ type earlyCopies struct {
 	newest    map[roomwire.Slot]uint64
 	receiptAt time.Time // when a datagram was last confirmed
 	prunedAt  uint64    // the reliable route's position at the last pruning
+	used      bool      // one of the copies was taken
 }
 
 // prune makes room in a full table by forgetting the values up to last, the position of the reliable route. They are
@@ -57,23 +58,31 @@ func (r *Roster) receiveCopy(p *peer, b roomwire.Batch, path string) {
 	if b.Key == "" || !b.IsFor(r.number) || b.Seq <= max(p.last, newest[b.Slot()]) || len(newest) >= maxEarlySlots {
 		return
 	}
+	if r.term.isEarly(p.number, &b, r.view) {
+		return
+	}
 	if p.opener != nil {
 		b.Body = p.opener.Copy(&b, r.Self.ID)
 	}
 	if len(b.Body) > 0 {
 		newest[b.Slot()] = b.Seq
-		r.events.push(Event{Kind: Message, Member: p.member(), Slot: b.Slot(), Body: b.Body, Path: path})
+		p.early.used = true
+		r.push(p, &b, path)
 	}
 }
 
 // datagramSender returns the member of that runtime whose datagrams have this tag, or nil.
 func (r *Roster) datagramSender(runtime string, tag uint64) *peer {
-	for _, p := range r.peers.all {
-		if p.id[:p.runtimeLength] == runtime && roomwire.DatagramTag(p.id, r.Self.ID, r.number) == tag {
-			return p
+	if len(r.peers.all) >= roomwire.MaxDirectLimit { // such a room has no direct paths
+		return nil
+	}
+	if r.byTag == nil {
+		r.byTag = map[datagramSource]*peer{}
+		for _, p := range r.peers.all {
+			r.byTag[datagramSource{runtimeOf(p.id), roomwire.DatagramTag(p.id, r.Self.ID, r.number)}] = p
 		}
 	}
-	return nil
+	return r.byTag[datagramSource{runtime, tag}]
 }
 
 // ReceiveDatagram passes a datagram from a verified runtime to the membership that it is for.
@@ -143,11 +152,14 @@ func (m *Membership) receiveDatagram(p *peer, batches []roomwire.Batch) {
 		}
 		return
 	}
+	if p.readOnly {
+		return
+	}
 	for _, b := range batches {
 		b.View += roster.number
 		roster.receiveCopy(p, b, directPath)
 	}
-	if p.early != nil && len(p.early.newest) < maxEarlySlots && now.Sub(p.early.receiptAt) >= receiptInterval {
+	if len(p.early.newest) < maxEarlySlots && now.Sub(p.early.receiptAt) >= receiptInterval {
 		p.early.receiptAt = now
 		tag := roomwire.DatagramTag(roster.Self.ID, p.id, p.number)
 		m.port.SendDatagrams(runtimeOf(p.id), roomwire.EncodeDatagrams(tag, p.number, nil))

@@ -27,6 +27,11 @@ func (l *lease) holds() bool {
 // renew applies the successful answer to a join or sync that was sent at that time.
 func (l *lease) renew(sent time.Time, answer roomwire.Answer) {
 	m := l.m
+	m.monitor.Update(func() {
+		term := &m.state.Roster.term
+		term.answered = max(term.answered, answer.Term)
+		m.standing.review()
+	})
 	if l.timeout == 0 || answer.Service != "" {
 		return
 	}
@@ -45,6 +50,12 @@ func (l *lease) renew(sent time.Time, answer roomwire.Answer) {
 		if l.stopTimer != nil {
 			l.stopTimer()
 		}
-		l.stopTimer = m.port.After(end.Sub(m.port.Now()), m.registration.doubt)
+		l.stopTimer = m.port.After(end.Sub(m.port.Now()), l.expired)
+		m.standing.review()
 	})
+}
+
+func (l *lease) expired() {
+	l.m.registration.doubt()
+	l.m.changed()
 }

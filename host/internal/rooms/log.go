@@ -46,6 +46,7 @@ type Head struct {
 	To        uint64 // a member's number, or 0 for all
 	Key       string // of a latest value
 	Unordered bool
+	asHost    bool
 }
 
 // A recipient is one member, or with an empty id all of them.

@@ -43,6 +43,7 @@ type Membership struct {
 
 	monitor    layer.Monitor // guards the following, and the registration's state
 	state      *State
+	standing   standing
 	socketFeed *socketFeed // of the latest welcome; nil if that offered none
 	keyDeleted bool        // the key of that feed was too old
 	leaving    bool
@@ -53,6 +54,8 @@ type Membership struct {
 type Status struct {
 	Self            Member
 	Connected       bool
+	Complete        bool
+	Host            Member // zero for none
 	Direct          bool
 	IncompleteUntil time.Time
 }
@@ -76,6 +79,7 @@ func newMembership(port layer.Port, name string, o Options) (*Membership, error)
 	m.locator, m.registration = newLocator(m), newRegistration(m)
 	m.lull = lullWatch{port: port, callback: m.registration.doubt}
 	m.lease = lease{m: m, timeout: o.Timeout}
+	m.standing = standing{m: m, events: o.HostEvents}
 	endpoint.Listen(m.receive)
 	return m, nil
 }
@@ -104,8 +108,16 @@ func (m *Membership) Err() error { return context.Cause(m.alive) }
 func (m *Membership) Status() Status {
 	m.monitor.Lock()
 	defer m.monitor.Unlock()
-	connected := m.Err() == nil && m.registration.awaySince.Load() == nil && m.lease.holds()
-	return Status{m.state.Roster.Self, connected, m.state.Publisher.Direct(), m.state.IncompleteUntil}
+	s := &m.standing
+	return Status{
+		Self: m.state.Roster.Self, Connected: s.joined(), Complete: s.complete(), Host: s.host(),
+		Direct: m.state.Publisher.Direct(), IncompleteUntil: m.state.IncompleteUntil,
+	}
+}
+
+// WaitComplete waits until the member list is complete.
+func (m *Membership) WaitComplete(ctx context.Context) error {
+	return m.await(ctx, m.standing.complete)
 }
 
 // Members returns all members of m's room in the order they joined, each converted to the caller's type.
@@ -130,7 +142,7 @@ func (m *Membership) Find(member string) (uint64, error) {
 func (m *Membership) Next(ctx context.Context) (e Event, ok bool) {
 	if ctx.Err() == nil {
 		m.monitor.Await(ctx, func() bool {
-			e, ok = m.state.Events.Pop()
+			e, ok = m.standing.next()
 			return ok || m.alive.Err() != nil
 		})
 	}
@@ -140,6 +152,7 @@ func (m *Membership) Next(ctx context.Context) (e Event, ok bool) {
 // Publish queues a message, and then waits until the send window is open. It does not wait for delivery.
 func (m *Membership) Publish(ctx context.Context, head Head, form message.Form, body []byte) error {
 	m.monitor.Lock()
+	head.asHost = m.standing.isHost()
 	err := m.usable()
 	switch {
 	case err != nil:
@@ -253,6 +266,9 @@ func (m *Membership) depart(ctx context.Context) {
 		m.end(m.left())
 	}
 }
+
+// changed follows a change of the member's standing that was made without m.monitor.
+func (m *Membership) changed() { m.monitor.Update(m.standing.review) }
 
 func (m *Membership) end(cause error) { m.monitor.Update(func() { m.cancel(cause) }) }
 

@@ -87,7 +87,12 @@ func (p *Publisher) Add(head Head, form message.Form, value []byte) bool {
 	} else {
 		to = &recipient{} // the recipient has left
 	}
-	p.log.add(p.roster.view, head, to, counts, form, value)
+	view := p.roster.view
+	if head.asHost {
+		view |= 1
+		p.roster.term.acted = p.roster.term.serial
+	}
+	p.log.add(view, head, to, counts, form, value)
 	return true
 }
 

@@ -18,6 +18,7 @@ const (
 	Joined
 	Left
 	Changed
+	HostChanged
 )
 
 // An Event is a message or a membership change that is reported to the application.
@@ -28,10 +29,12 @@ type Event struct {
 
 	// The following fields are set only for a Message. While the event is queued, Body holds the unread rest of a
 	// batch.
-	Slot roomwire.Slot
-	Path string
-	Form message.Form
-	Body []byte
+	Slot     roomwire.Slot
+	Path     string
+	Form     message.Form
+	Body     []byte
+	FromHost bool
+	serial   int // see hostTerm.serialOf
 }
 
 func (e *Event) size() int {
@@ -48,6 +51,9 @@ type memberSlot struct {
 }
 
 func (e *Event) memberSlot() (slot memberSlot, supersedes bool) {
+	if e.Kind == HostChanged {
+		return memberSlot{}, true
+	}
 	return memberSlot{e.Member.ID, e.Slot}, e.Kind == Changed || e.Slot.Key != ""
 }
 
@@ -99,6 +105,16 @@ func (q *Queue) replace(old *list.Element, successor *queuedEvent) {
 		successor.since = since
 		q.remove(old)
 	}
+}
+
+// changeIsNext reports whether the next event is a join or a leave.
+func (q *Queue) changeIsNext() bool {
+	front := q.events.Front()
+	if front == nil {
+		return false
+	}
+	kind := front.Value.(*queuedEvent).Kind
+	return kind == Joined || kind == Left
 }
 
 // Pop returns the next event, if there is one.

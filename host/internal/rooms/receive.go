@@ -1,6 +1,8 @@
 package rooms
 
 import (
+	"time"
+
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/internal/nonblocking"
 	"github.com/hyroute/hyroute/internal/roomwire"
@@ -80,12 +82,16 @@ func (m *Membership) reportProblem() {
 func (m *Membership) applyFeed(feed roomwire.Feed, via *socketFeed) (applied bool) {
 	logsRestarted := feed.Index == 0
 	hasMessages := false
+	var wait time.Duration // compat(0.7.0): until the list is complete, if no event will say so
 	for _, record := range feed.Records {
 		switch e := record.Event; {
 		case e == nil:
 			hasMessages = true
 		case e.Type == roomwire.Welcome && via == nil:
 			m.replaceSocketFeed(feed.Epoch, e)
+			if !e.Hosts {
+				wait = time.Duration(e.Wait) * time.Millisecond
+			}
 		case e.Type == roomwire.Moved:
 			nonblocking.Signal(m.registration.syncDue)
 		case e.Type == roomwire.NewOwner:
@@ -100,11 +106,15 @@ func (m *Membership) applyFeed(feed roomwire.Feed, via *socketFeed) (applied boo
 	m.monitor.Update(func() {
 		if via == nil || via == m.socketFeed {
 			applied = m.state.ApplyFeed(feed, m.port.Now())
+			m.standing.review()
 		}
 		if m.state.Removed {
 			m.cancel(m.failure(layer.Refused, roomwire.ReasonRemoved, roomwire.RemovedText))
 		}
 	})
+	if wait > 0 {
+		m.port.After(wait, m.changed)
+	}
 	nonblocking.Signal(m.due)
 	if log := m.log.Load(); log != nil && logsRestarted {
 		log.Rejoined()

@@ -179,6 +179,8 @@ func (g *registration) requestJoin(ctx context.Context) error {
 	}
 	m.monitor.Lock()
 	q.Number, q.Epoch, q.Digest = m.state.Previous()
+	q.View = m.state.Roster.view
+	m.state.Roster.continuity.claim(&q)
 	q.Removed = g.removed
 	m.monitor.Unlock()
 	answer, err := g.joinAtHome(ctx, q)
@@ -244,12 +246,16 @@ func (g *registration) duringStay() (context.Context, context.CancelFunc) {
 	}
 }
 
+// markAway does not block, so a callback of the port may use it.
+func (g *registration) markAway() { g.awaySince.CompareAndSwap(nil, new(g.m.port.Now())) }
+
 func (g *registration) setAway(away bool) {
 	if away {
-		g.awaySince.CompareAndSwap(nil, new(g.m.port.Now()))
+		g.markAway()
 	} else {
 		g.awaySince.Store(nil)
 	}
+	g.m.changed()
 }
 
 // unsaved reports whether the node may lack the member's latest state. The caller must hold Membership.monitor.

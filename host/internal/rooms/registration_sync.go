@@ -32,7 +32,7 @@ func (g *registration) poll() error {
 	wentDown := make(chan struct{}, 1)
 	defer port.Watch(func(change layer.Change) {
 		if change == layer.Down {
-			g.setAway(true)
+			g.markAway()
 			g.doubts.Add(1)
 			nonblocking.Signal(wentDown)
 		}
@@ -61,6 +61,7 @@ func (g *registration) poll() error {
 				resting = true
 			}
 		case <-wentDown: // only a request shows whether the connection has ended for good
+			g.m.changed()
 			if resting {
 				signalIn(syncInterval, pollDue)
 			}

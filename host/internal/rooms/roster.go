@@ -50,10 +50,13 @@ type Roster struct {
 	strangers map[uint64]bool // during the first join, the earlier members that do not share the secret
 
 	number     uint64 // this member's number; 0 before the first welcome
-	view       uint64 // the highest member number so far
+	view       uint64 // the highest member number or term so far
 	version    int    // incremented whenever a member is added or removed
 	announcing bool   // changes are reported as events
 	peers      peerTable
+	continuity continuity
+	term       hostTerm
+	byTag      map[datagramSource]*peer // made for the first datagram after a change
 
 	// departed holds former members that may return and resend; with a secret, all former members, because the node
 	// could replay their batches.
@@ -103,6 +106,10 @@ func (r *Roster) ReceivePacket(from, path string, packet roomwire.Packet) (last 
 	if p == nil || p.readOnly || p.number != packet.Sender || packet.Target != r.number {
 		return 0, false
 	}
+	isEarly := func(b roomwire.Batch) bool { return r.term.isEarly(p.number, &b, r.view) }
+	if slices.ContainsFunc(packet.Batches, isEarly) { // the sender repeats it, by when the node's feed has caught up
+		return p.last, true
+	}
 	if packet.After == roomwire.EarlyCopies {
 		for _, b := range packet.Batches {
 			r.receiveCopy(p, b, path)
@@ -139,8 +146,13 @@ func (r *Roster) receive(p *peer, b roomwire.Batch, path string) {
 	}
 	overtaken := p.early.overtook(&b)
 	if !overtaken {
-		r.events.push(Event{Kind: Message, Member: p.member(), Slot: b.Slot(), Body: b.Body, Path: path})
+		r.push(p, &b, path)
 	}
+}
+
+func (r *Roster) push(p *peer, b *roomwire.Batch, path string) {
+	serial := r.term.serialOf(p.number, b)
+	r.events.push(Event{Kind: Message, Member: p.member(), Slot: b.Slot(), Body: b.Body, Path: path, serial: serial})
 }
 
 // welcome begins a new member list.
@@ -148,6 +160,9 @@ func (r *Roster) welcome(e *roomwire.Event) {
 	for _, p := range r.peers.all {
 		p.confirmed = false
 	}
+	r.continuity.welcome(e.Number == r.number)
+	r.term.welcome(e.Hosts)
+	r.byTag = nil
 	r.number = e.Number
 	r.view = max(r.view, e.Number)
 	r.Self.User = e.User
@@ -189,6 +204,7 @@ func (r *Roster) add(p *peer, e *roomwire.Event) {
 	p.confirmed = true
 	r.departed.remove(p.id)
 	r.version++
+	r.byTag = nil
 	r.peers.add(p)
 	r.view = max(r.view, e.Number)
 	if !p.guest {
@@ -240,10 +256,11 @@ func (r *Roster) remove(p *peer, reason string) {
 	}
 	r.peers.remove(p)
 	r.version++
+	r.byTag = nil
 	if p.guest {
 		return
 	}
-	heard := p.last > 0 || p.early != nil
+	heard := p.last > 0 || p.early != nil && p.early.used
 	if r.announcing || heard { // a member that leaves during the join is in no list, but its messages are queued
 		r.events.push(Event{Kind: Left, Member: p.member(), Reason: reason})
 	}
@@ -260,12 +277,29 @@ func (r *Roster) remember(p *peer) {
 	}
 }
 
-func (r *Roster) removeUnconfirmed() {
-	for _, p := range slices.Clone(r.peers.all) {
-		if !p.confirmed {
-			r.remove(p, roomwire.ReasonLost)
-		}
+// complete removes the members that the node has not listed since its welcome.
+func (r *Roster) complete(e *roomwire.Event) {
+	if e.Missed {
+		r.announce(Event{Kind: Gap})
 	}
+	// The node may have ended with the last messages of a member that has left.
+	unsure := r.term.offered && r.continuity.resumed && !e.Sure && !e.Missed
+	for _, p := range slices.Clone(r.peers.all) {
+		if p.confirmed {
+			continue
+		}
+		if unsure && !p.readOnly {
+			r.announce(Event{Kind: Gap, Member: p.member()})
+		}
+		r.remove(p, roomwire.ReasonLost)
+	}
+	r.continuity.complete(e.Mark)
+	r.appoint(e)
+}
+
+func (r *Roster) appoint(e *roomwire.Event) {
+	r.term.begin(e.Number, e.Term)
+	r.view = max(r.view, e.Term)
 }
 
 func (r *Roster) announce(e Event) {

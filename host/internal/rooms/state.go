@@ -124,8 +124,13 @@ func (s *State) apply(e *roomwire.Event, now time.Time) {
 		s.Removed = s.Removed || e.Number == r.number && e.Reason == roomwire.ReasonRemoved
 		r.remove(r.peers.get(e.Number), e.Reason)
 		delete(r.strangers, e.Number)
+		r.continuity.see(e.Mark)
 	case roomwire.Complete:
-		r.removeUnconfirmed()
+		r.complete(e)
+	case roomwire.NewHost:
+		r.appoint(e)
+	case roomwire.Flushed:
+		r.continuity.flush()
 	case roomwire.Ready:
 		s.WrongSecret = s.WrongSecret || !s.vetted && !r.announcing && len(r.peers.all) == 0 && len(r.strangers) > 0
 		r.announcing = true

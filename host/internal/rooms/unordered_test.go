@@ -89,7 +89,7 @@ func TestFaultyNodeWithDatagrams(t *testing.T) {
 		send := func(slot roomwire.Slot, unordered bool, size int) {
 			sent[slot]++
 			value := fmt.Appendf(nil, "%0*d", size, sent[slot])
-			r.must(sender.Publish(r.t.Context(), Head{slot.To, slot.Key, unordered}, message.Text, value))
+			r.must(sender.Publish(r.t.Context(), Head{To: slot.To, Key: slot.Key, Unordered: unordered}, message.Text, value))
 		}
 		position := roomwire.Slot{Key: "a"}
 		move := func(loss int) (reliable int) {

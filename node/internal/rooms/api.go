@@ -161,7 +161,7 @@ func (r *room) serveAPICall(q *call, reached chan<- bool) (answer result, err er
 	if r.partition == nil || r.partition.holdsNewcomers(r.name) {
 		return answer, errMoving
 	}
-	answer.Incomplete = r.recovery.active() || r.partition.wait(r.name) > 0
+	answer.Incomplete = r.recovery.active() || r.partition.listWait(r.name) > 0 && !r.recovery.over()
 	switch q.Do {
 	case doMembers:
 		answer.Members = make([]ListedMember, len(r.members))
@@ -187,8 +187,10 @@ func (r *room) serveAPICall(q *call, reached chan<- bool) (answer result, err er
 		answer.Count = len(r.members)
 		if answer.Count > 0 {
 			err = r.postAPIBroadcast(q.Member, q.User, q.Body, reached)
-		} else if answer.Incomplete {
+		} else if r.recovery.active() || r.partition.wait(r.name) > 0 {
 			err = errReturning
+		} else {
+			r.recovery.remember()
 		}
 	default:
 		err = errors.ErrUnsupported
@@ -206,14 +208,14 @@ func (r *room) postAPIBroadcast(id, user string, body []byte, reached chan<- boo
 	if err := r.admitBatch(len(body), r.unreached); err != nil {
 		return err
 	}
-	r.highest = max(r.highest+1, uint64(time.Now().UnixMicro()))
-	number := r.highest
+	r.recovery.start() // keeps the message for members that may still return
+	number := r.list.newMark(r)
 	batch := roomwire.Batch{Seq: 1, View: number, Body: body}
 	listing := roomwire.Event{
 		Type: roomwire.Present, Number: number, ID: id, Address: id, User: user, Guest: true,
 		State: json.RawMessage("null"),
 	}
-	leave := roomwire.Event{Type: roomwire.Left, Number: number, Reason: roomwire.ReasonLeft}
+	leave := roomwire.Event{Type: roomwire.Left, Number: number, Reason: roomwire.ReasonLeft, Mark: number}
 	e := r.newEntry(slices.Concat(listing.Record(), batch.Record(number), leave.Record()), len(r.members))
 	sender := &member{room: r, removed: true} // marked removed so that nothing is queued for it
 	sender.feed.member = sender

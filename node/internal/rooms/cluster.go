@@ -97,6 +97,7 @@ func (c *Cluster) Stats() Stats {
 // Leave asks the coordinator to move this node's rooms to other nodes, and waits briefly for the move.
 func (c *Cluster) Leave() {
 	s := mover{c.service.Load()}
+	defer s.Flush() // the rooms that no other node has taken
 	c.leaving.Store(true)
 	c.update(func(own *status) { own.Leaving = true })
 	_, before, _ := s.served()

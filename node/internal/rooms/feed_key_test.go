@@ -72,7 +72,7 @@ func TestTheMemberListIsNeverCompletedAfterANewKey(t *testing.T) {
 		room := m.receiver.room
 		m.receiver.listComplete = false
 		m.ageKey()
-		room.completeList(m.receiver)
+		room.list.finish(room)
 		m.ageKey()
 		m.round()
 		if len(m.session) > 0 {
@@ -84,9 +84,9 @@ func TestTheMemberListIsNeverCompletedAfterANewKey(t *testing.T) {
 		if len(m.session) == 0 {
 			t.Fatal("no new key is due after the list has left")
 		}
-		room.recovery.finish() // as when a member from before a restart returns late
+		room.list.tell(m.receiver)
 		if !m.receiver.feed.hasSentList() {
-			t.Error("the end of a recovery completes the list again")
+			t.Error("the list is completed again")
 		}
 	})
 }

@@ -23,7 +23,7 @@ func newPair() (sender, receiver *member) {
 func newBareRoom(hub *fanout.Hub) *room {
 	s := &Service{options: Options{Budget: budget.New(0), Feeds: hub}}
 	s.feeder = newFeeder(s, nil, address.Address{})
-	r := &room{service: s, partition: newPartition(afterRestart)}
+	r := &room{service: s, partition: newPartition(afterRestart, defaultGrace)}
 	r.recovery.room = r
 	return r
 }

@@ -22,7 +22,9 @@ const orphanFlushTime = 2 * time.Second
 // A handoff is the state that a partition's previous service passes to the next one.
 type handoff struct {
 	Epoch    uint64                 `json:"epoch,omitzero"`
-	Wait     time.Duration          `json:"wait,omitzero"` // how long members not listed in Rooms may still return
+	Wait     time.Duration          `json:"wait,omitzero"`    // how long members not listed in Rooms may still return
+	Returns  time.Duration          `json:"returns,omitzero"` // what is left of partition.returnsEnd
+	Open     time.Duration          `json:"open,omitzero"`    // what is left of partition.openUntil
 	Rooms    map[string]roomHandoff `json:"rooms,omitzero"`
 	Removals []textHash             `json:"removals,omitzero"`
 }
@@ -33,6 +35,9 @@ type roomHandoff struct {
 	Closed     bool              `json:"closed,omitzero"`     // unlisted members have missed messages
 	// Slack is how much longer than usual the member with the longest link needs to return.
 	Slack time.Duration `json:"slack,omitzero"`
+	// The member with the number Host may take itself for the host for HostLease.
+	Host      uint64        `json:"host,omitzero"`
+	HostLease time.Duration `json:"hostLease,omitzero"`
 }
 
 // afterRestart is the handoff to use when the previous service is gone and has left none.
@@ -73,7 +78,7 @@ func (s mover) adopt(handoffs map[int]handoff) {
 		for p, h := range handoffs {
 			s.removals.restore(h.Removals)
 			h.Removals = nil
-			s.partitions[p] = newPartition(h)
+			s.partitions[p] = newPartition(h, s.options.Grace)
 		}
 	})
 }
@@ -150,6 +155,10 @@ func (s mover) drop(partitions partitionSet) map[int]handoff {
 
 func (s mover) dropPartition(index int, p *partition) handoff {
 	h := handoff{Epoch: p.epoch, Wait: p.unknownWait(), Rooms: map[string]roomHandoff{}, Removals: s.removals.of(index)}
+	h.Returns = max(time.Until(p.returnsEnd), 0)
+	if !p.hasClosedRooms {
+		h.Open = max(time.Until(p.openUntil), 0)
+	}
 	for name, before := range p.before.Rooms {
 		if len(p.expected(name)) > 0 {
 			h.Rooms[name] = before
@@ -179,6 +188,7 @@ func (r *room) handoff() roomHandoff {
 	h := roomHandoff{Members: map[string]uint64{}, Recovering: r.recovery.active()}
 	before, missed := r.partition.before.Rooms[r.name], slices.ContainsFunc(r.recovery.kept.entries, (*entry).isOrphan)
 	h.Closed = before.Closed || missed || r.recovery.over()
+	h.Host, h.HostLease = r.hosting.lease(r)
 	if !missed && (h.Recovering || len(r.partition.expected(r.name)) > 0) {
 		maps.Copy(h.Members, before.Members) // these have not yet returned from the previous move
 		h.Slack = before.Slack

@@ -81,11 +81,13 @@ func inBubble(test func(t *testing.T, directLimit int)) func(*testing.T, int) {
 
 // A site is a node that can be replaced. Its clients reach the current one, whatever its port.
 type site struct {
-	t       *testing.T
-	ctx     context.Context
-	config  server.Config
-	node    atomic.Pointer[server.Server]
-	network *memnet.Network // nil outside a bubble
+	t        *testing.T
+	ctx      context.Context
+	config   server.Config
+	node     atomic.Pointer[server.Server]
+	network  *memnet.Network // nil outside a bubble
+	crashing atomic.Bool
+	conns    sync.Map // of a bubble's clients
 }
 
 func newSite(t *testing.T, config server.Config) *site {
@@ -141,8 +143,15 @@ func (s *site) url() string {
 }
 
 func (s *site) dial(ctx context.Context) (net.Conn, error) {
+	if s.crashing.Load() {
+		return nil, net.ErrClosed
+	}
 	if s.network != nil {
-		return s.network.Dial(ctx, "tcp", bubbleAddress)
+		conn, err := s.network.Dial(ctx, "tcp", bubbleAddress)
+		if err == nil {
+			s.conns.Store(conn, nil)
+		}
+		return conn, err
 	}
 	node := s.node.Load()
 	if node == nil {
@@ -155,6 +164,16 @@ func (s *site) stop() {
 	if node := s.node.Swap(nil); node != nil {
 		node.Close()
 	}
+}
+
+// crash stops a bubble's node so that its clients hear no more of it.
+func (s *site) crash() {
+	s.crashing.Store(true)
+	defer s.crashing.Store(false)
+	for conn := range s.conns.Range {
+		conn.(net.Conn).Close()
+	}
+	s.stop()
 }
 
 // A client is a runtime whose connection can be cut or frozen.

@@ -31,11 +31,11 @@ func TestChangesOfALargeListShareAPacket(t *testing.T) {
 			}
 		}
 		// A change after a quiet time waits for nothing.
-		r.service.locked(func() { r.announceLeave(999, roomwire.ReasonLeft) })
+		r.service.locked(func() { r.announceLeave(999, roomwire.ReasonLeft, 0) })
 		synctest.Wait()
 		expect(len(r.members), 1)
 		for number := range uint64(10) {
-			r.service.locked(func() { r.announceLeave(1000+number, roomwire.ReasonLeft) })
+			r.service.locked(func() { r.announceLeave(1000+number, roomwire.ReasonLeft, 0) })
 			expect(0, 0)
 		}
 		r.service.locked(func() { r.tell(r.members[0], roomwire.Event{Type: roomwire.Ready}) })

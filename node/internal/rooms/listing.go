@@ -79,7 +79,7 @@ func (s apiCalls) listOwn(after string) (r result, err error) {
 				continue
 			}
 			r.Partitions.add(i)
-			r.Incomplete = r.Incomplete || p.unknownWait() > 0
+			r.Incomplete = r.Incomplete || p.awaitsReturns()
 			for name := range p.before.Rooms {
 				counts[name] = len(p.expected(name))
 			}

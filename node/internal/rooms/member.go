@@ -32,11 +32,13 @@ type member struct {
 	state    json.RawMessage
 	record   []byte // the encoded Present event that describes it to other members
 
-	feed         memberFeed
-	review       *reviewState // shared with the runtime's other members
-	early        earlyFeed
-	sent         sentBatches
-	listComplete bool // the Complete event is queued or sent
+	feed          memberFeed
+	review        *reviewState // shared with the runtime's other members
+	early         earlyFeed
+	sent          sentBatches
+	listComplete  bool // the Complete event is queued or sent
+	mayHaveMissed bool // it has resumed, but nothing shows that it lacks no message
+	lacksNothing  bool // it has resumed, and is known to have all that its previous service had for it
 
 	heard     time.Time
 	timeout   timeoutWatch

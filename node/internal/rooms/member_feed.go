@@ -1,7 +1,6 @@
 package rooms
 
 import (
-	"bytes"
 	"encoding/hex"
 	"slices"
 	"time"
@@ -23,21 +22,20 @@ const (
 	maxUnreported  = 64 << 10 // bytes
 )
 
-var completeRecord = roomwire.Event{Type: roomwire.Complete}.Record()
-
 // A memberFeed holds the records for one member. It implements feed.Source.
 type memberFeed struct {
 	*feed.Feed
-	member     *member
-	roster     []*member // members to introduce to this member before the queue is sent
-	queue      entryQueue
-	unordered  unorderedWindow
-	roundEnd   uint64 // the order of the last entry of the current round; see supersede
-	probeIndex uint64 // an acknowledgement of this packet, or a later one, ends the member's grace period
-	holding    bool   // the queue has only changes of the member list, which wait for their batch
-	reportDue  bool   // the progress report must be sent even if there is no other record
-	ready      *entry // the Ready event, while it is queued
-	ended      bool   // the member was sent the reason why its membership ended
+	member        *member
+	roster        []*member // members to introduce to this member before the queue is sent
+	queue         entryQueue
+	unordered     unorderedWindow
+	roundEnd      uint64 // the order of the last entry of the current round; see supersede
+	completeOrder uint64 // of the entry with the Complete event
+	probeIndex    uint64 // an acknowledgement of this packet, or a later one, ends the member's grace period
+	holding       bool   // the queue has only changes of the member list, which wait for their batch
+	reportDue     bool   // the progress report must be sent even if there is no other record
+	ready         *entry // the Ready event, while it is queued
+	ended         bool   // the member was sent the reason why its membership ended
 }
 
 func (f *memberFeed) open(m *member, socketMode string) {
@@ -116,8 +114,7 @@ func (f *memberFeed) reviewKey(now time.Time) {
 // hasSentList reports whether the Complete event has left. If that followed a further welcome, a released member would
 // drop all members that were listed before the welcome.
 func (f *memberFeed) hasSentList() bool {
-	isComplete := func(e *entry) bool { return bytes.Equal(e.record, completeRecord) }
-	return f.member.listComplete && !slices.ContainsFunc(f.queue.entries, isComplete)
+	return f.member.listComplete && (len(f.queue.entries) == 0 || f.queue.entries[0].order > f.completeOrder)
 }
 
 // Waiting implements feed.Source.
@@ -152,6 +149,7 @@ func (f *memberFeed) Welcome(number uint64, key []byte) []byte {
 	wait := m.room.partition.wait(m.room.name).Milliseconds()
 	e := roomwire.Event{Type: roomwire.Welcome, Number: m.number, User: m.user, Wait: wait, Terms: m.terms}
 	e.Secrets = true
+	e.Hosts = true
 	e.Feed = number
 	e.Key = hex.EncodeToString(key)
 	return e.Record()

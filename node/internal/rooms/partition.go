@@ -15,6 +15,9 @@ const Partitions = 64
 // returnHold is how long, after a room has moved, new joins are held back so that its members can return first.
 const returnHold = 2 * time.Second
 
+// resumeTime is how long after a restart a member can resume in a room in which nothing has happened.
+const resumeTime = 2 * time.Minute
+
 var errMoving = &refusal{503, "unavailable", "the room is moving to another node"}
 
 func partitionOf(room string) int { return int(sha256.Sum256([]byte(room))[0]) % Partitions }
@@ -36,10 +39,37 @@ type partition struct {
 	frozen    bool    // the partition is about to move, and accepts no more members or messages
 	members   int
 	immovable int // members that cannot follow a move
+
+	returnsEnd     time.Time // until then, no room's list is complete, because unknown members may be returning
+	openUntil      time.Time // until then, such members can resume in a room that has not gone on without them
+	hasClosedRooms bool      // a room that has gone on is empty, and only this service knows of it
 }
 
-func newPartition(before handoff) *partition {
-	return &partition{epoch: 1 + rand.Uint64N(1<<48), began: time.Now(), before: before}
+func newPartition(before handoff, grace time.Duration) *partition {
+	p := &partition{epoch: 1 + rand.Uint64N(1<<48), began: time.Now(), before: before}
+	p.openUntil = p.began.Add(before.Open)
+	p.returnsEnd = p.began.Add(before.Returns)
+	if before.Wait > 0 { // the grace period also covers the lease of a former host
+		p.awaitReturns(p.began.Add(max(before.Wait, grace)))
+		p.openUntil = p.began.Add(resumeTime)
+	}
+	return p
+}
+
+// awaitsReturns reports whether unknown members may be returning after a restart.
+func (p *partition) awaitsReturns() bool { return time.Now().Before(p.returnsEnd) }
+
+func (p *partition) awaitReturns(until time.Time) { p.returnsEnd = later(p.returnsEnd, until) }
+
+// listWait returns how much longer a room waits for former members, unless they have shown that all are back.
+func (p *partition) listWait(room string) time.Duration {
+	return max(p.wait(room), time.Until(p.returnsEnd))
+}
+
+// isOpen reports whether a room can still begin to recover.
+func (p *partition) isOpen(room string) bool {
+	_, moved := p.before.Rooms[room]
+	return p.awaitsReturns() || time.Now().Before(p.openUntil) || moved && time.Since(p.began) < resumeTime
 }
 
 // count adjusts the member counts by change, which is 1 for a join and -1 for a departure.
@@ -66,7 +96,7 @@ func (p *partition) expected(room string) map[string]uint64 {
 	return p.before.Rooms[room].Members
 }
 
-// wait returns how much longer a room's member list may be incomplete because members are still returning.
+// wait returns how much longer a room's members usually need to return.
 func (p *partition) wait(room string) time.Duration {
 	if len(p.expected(room)) > 0 {
 		return p.returnTimeLeft(room)
@@ -99,5 +129,5 @@ func (p *partition) arrived(room, id string) bool {
 	before := p.before.Rooms[room]
 	_, listed := before.Members[id]
 	delete(before.Members, id)
-	return listed && len(before.Members) == 0 && !before.Recovering && p.unknownWait() == 0
+	return listed && len(before.Members) == 0 && !before.Recovering && !p.awaitsReturns()
 }

@@ -23,7 +23,8 @@ func readOnlyPart(r *room, b *roomwire.Batch) (body []byte) {
 		return nil
 	}
 	// A released provider waits for the answer of an older member, even if no other member can have written anything.
-	toOldestWriter := b.To != 0 && b.To == r.oldestWriter()
+	oldest := r.oldestWriter()
+	toOldestWriter := oldest != nil && b.To == oldest.number
 	for rest := b.Body; len(rest) > 0; {
 		form, value, next := roomwire.NextMessage(rest)
 		rest = next

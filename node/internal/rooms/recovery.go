@@ -28,14 +28,26 @@ type recovery struct {
 	room         *room
 	started, end time.Time
 	timer        *time.Timer
-	returned     map[uint64]uint32 // by member number: the digest of the member list that the member reported
+	lateEnd      time.Time // replaces end while members that have backed off may be missing
+	witnesses    witnesses
 	kept         entryQueue
 }
 
 func (c *recovery) active() bool { return c.timer != nil }
 
-// over reports whether the room has already finished a recovery in its partition's current epoch.
-func (c *recovery) over() bool { return c.room.service.recovered.has(c.key(c.room.name)) }
+// over reports whether the room has gone on without its former members.
+func (c *recovery) over() bool {
+	r := c.room
+	return r.list.complete || !r.partition.isOpen(r.name) || r.service.recovered.has(c.key(r.name))
+}
+
+// remember keeps former members from resuming in a room that has gone on, and is now empty.
+func (c *recovery) remember() {
+	if r := c.room; r.partition.isOpen(r.name) {
+		r.service.recovered.add(c.key(r.name))
+		r.partition.hasClosedRooms = true
+	}
+}
 
 // key identifies a room's name or a member's ID within the current epoch of the room's partition.
 func (c *recovery) key(name string) textHash {
@@ -48,24 +60,10 @@ func (c *recovery) makeSpace() bool {
 	if c.kept.bytes <= maxKept {
 		return true
 	}
-	if !c.allReturned() {
+	if !c.witnesses.allReturned() {
 		return false
 	}
 	c.finish()
-	return true
-}
-
-// allReturned reports whether the members that have returned list nobody else.
-func (c *recovery) allReturned() bool {
-	var sum uint32
-	for number := range c.returned {
-		sum += uint32(number)
-	}
-	for _, digest := range c.returned {
-		if digest != sum {
-			return false
-		}
-	}
 	return true
 }
 
@@ -76,43 +74,79 @@ func (c *recovery) start() {
 	}
 	service := c.room.service
 	c.started = time.Now()
-	c.returned = map[uint64]uint32{}
+	c.witnesses.returned = map[uint64]claim{}
 	c.timer = service.after(service.options.Grace, c.expire)
 }
 
 // admit reports whether a join resumes a membership from before the restart or move. If so, it starts or extends the
 // recovery.
 func (c *recovery) admit(id string, q *roomwire.Request) bool {
-	service := c.room.service
-	now := time.Now()
-	if q.Epoch != 0 && q.Epoch != c.room.partition.epoch {
-		c.start() // even if this member cannot resume, a later one may, and needs this one's batches
-	}
-	_, inUse := c.room.find(q.Number)
-	_, returned := c.returned[q.Number]
-	switch {
-	case q.Number == 0, q.Number > uint64(now.Add(maxClockSkew).UnixMicro()), inUse, returned:
-		return false
-	case !c.room.partition.mayResume(id, q):
-		return false
-	case service.lost.has(c.key(id)):
-		// It has missed messages, even if it returns with the epoch of a service that had the room at the same time.
+	r := c.room
+	if q.Epoch == r.partition.epoch || q.Epoch == 0 && q.Number == 0 {
 		return false
 	}
-	c.start()
+	c.start() // even if this member cannot resume, a later one may, and needs this one's batches
 	if !c.active() {
 		return false
 	}
-	c.returned[q.Number] = q.Digest
-	service.lastReturn = now
-	wait := service.options.Grace + c.room.partition.before.Rooms[c.room.name].Slack
-	if q.Away > lag.LongestReturn.Milliseconds() && len(c.returned) == 1 {
-		wait = max(wait, lag.LongestReturn)
+	c.hear(q)
+	claim := claimOf(q, r.partition.before.Rooms[r.name].Members[id] != 0)
+	if !r.partition.mayResume(id, q) || !c.accepts(id, claim) {
+		return false
 	}
-	if end := now.Add(wait); end.After(c.end) && now.Sub(c.started) < maxExtension {
-		c.end = end
-	}
+	c.witnesses.returned[q.Number] = claim
+	c.extend(claim)
 	return true
+}
+
+// hear takes a member as a witness, and removes those that it shows to have missed something. They join again.
+func (c *recovery) hear(q *roomwire.Request) {
+	isNews := c.witnesses.hear(q)
+	if !isNews {
+		return
+	}
+	c.room.highest = max(c.room.highest, q.Mark)
+	c.room.list.mark = max(c.room.list.mark, q.Mark)
+	for _, claim := range c.witnesses.returned {
+		if c.witnesses.refute(claim) {
+			c.revoke(claim)
+		}
+	}
+}
+
+func (c *recovery) revoke(claim claim) {
+	delete(c.witnesses.returned, claim.number)
+	if index, found := c.room.find(claim.number); found {
+		c.room.service.evict(c.room.members[index], roomwire.ReasonLost)
+	}
+}
+
+// accepts reports whether nothing speaks against a claim.
+func (c *recovery) accepts(id string, claim claim) bool {
+	s := c.room.service
+	_, inUse := c.room.find(claim.number)
+	_, returned := c.witnesses.returned[claim.number]
+	switch {
+	case claim.number == 0, !isPlausible(claim.number), inUse, returned:
+		return false
+	case s.lost.has(c.key(id)):
+		// It has missed messages, even if it returns with the epoch of a service that had the room at the same time.
+		return false
+	}
+	return !c.witnesses.refute(claim) && !s.lastRun.outlasts(claim, s.options.Grace)
+}
+
+// extend gives the others more time after a member's return.
+func (c *recovery) extend(claim claim) {
+	r := c.room
+	now := time.Now()
+	r.service.lastReturn = now
+	if now.Sub(c.started) < maxExtension {
+		c.end = now.Add(r.service.options.Grace + r.partition.before.Rooms[r.name].Slack)
+	}
+	if now.Sub(claim.lostAt) > lag.LongestReturn && len(c.witnesses.returned) == 1 {
+		c.lateEnd = r.partition.began.Add(lag.LongestReturn)
+	}
 }
 
 func (c *recovery) keep(e *entry) {
@@ -133,12 +167,16 @@ func (c *recovery) replay(m *member) {
 // deadline returns when the recovery ends. Missing members may be waiting behind those of other rooms, or for the
 // service itself.
 func (c *recovery) deadline() time.Time {
-	if c.allReturned() || time.Since(c.started) >= maxExtension {
+	if c.witnesses.agree() || time.Since(c.started) >= maxExtension {
 		return c.end
 	}
-	s := c.room.service
-	start := later(s.lastReturn, s.graceStart(c.started))
-	return later(c.end, start.Add(s.options.Grace))
+	r := c.room
+	end := later(later(c.end, c.lateEnd), time.Now().Add(r.partition.listWait(r.name)))
+	if c.witnesses.allReturned() {
+		return end
+	}
+	start := later(r.service.lastReturn, r.service.graceStart(c.started))
+	return later(end, start.Add(r.service.options.Grace))
 }
 
 func (c *recovery) expire() {
@@ -153,20 +191,48 @@ func (c *recovery) expire() {
 }
 
 func (c *recovery) finish() {
-	// The room may be empty and forgotten when a late member returns, which must still learn that it missed messages.
-	c.room.service.recovered.add(c.key(c.room.name))
-	c.release()
-	for _, m := range c.room.members {
-		c.room.completeList(m)
+	r := c.room
+	c.reviewClaims()
+	if !c.witnesses.allReturned() {
+		r.list.newMark(r)
 	}
-	c.room.deleteIfEmpty()
+	c.release()
+	r.list.finish(r)
+	r.deleteIfEmpty()
+}
+
+// reviewClaims gives a gap to the members for which nobody can vouch.
+func (c *recovery) reviewClaims() {
+	r := c.room
+	s := r.service
+	for _, claim := range c.witnesses.outliers(s.options.Cluster == nil, r.partition.began) {
+		c.revoke(claim)
+	}
+	tolerance := s.options.Grace
+	if s.options.Cluster != nil {
+		tolerance += failoverTime
+	}
+	unwitnessed := len(c.witnesses.returned) == 1 && s.lastRun.served.IsZero()
+	for _, m := range r.members {
+		claim, returned := c.witnesses.returned[m.number]
+		longAlone := unwitnessed && r.partition.began.Sub(claim.lostAt) > tolerance
+		switch {
+		case !returned:
+		case claim.listed:
+			m.lacksNothing = true
+		case claim.flushed: // but a whole run may have passed since
+			m.lacksNothing = !longAlone && !s.lastRun.outlasts(claim, 0)
+		default: // it keeps its place, because its own outage looks the same as one of the node
+			m.mayHaveMissed = longAlone
+		}
+	}
 }
 
 func (c *recovery) release() {
 	if c.active() {
 		c.timer.Stop()
 		c.timer = nil
-		c.returned = nil
+		c.witnesses = witnesses{}
 		c.kept.release()
 	}
 }

@@ -24,6 +24,7 @@ func (s *Service) review() {
 	if c := s.options.Cluster; c == nil || c.mesh.Ready() == nil {
 		s.outages.Mark()
 	}
+	s.reviewReturns()
 	var forbidden []*member
 	for _, members := range s.byRuntime {
 		basis := s.gate.basisOf(members[0].runtime)
@@ -50,6 +51,21 @@ func (s *Service) review() {
 	}
 	for _, m := range forbidden {
 		s.evict(m, roomwire.ReasonForbidden)
+	}
+}
+
+// reviewReturns waits longer for members from before a restart while they may be held up. Afterwards it notes the run.
+func (s *Service) reviewReturns() {
+	for _, p := range s.partitions {
+		if p != nil && p.awaitsReturns() && time.Since(p.began) < maxExtension {
+			p.awaitReturns(later(s.lastReturn, s.graceStart(p.began)).Add(s.options.Grace))
+		}
+	}
+	if p := s.partitions[0]; s.options.Runs != nil && !s.stopping && p != nil {
+		occupied := len(s.members) > 0
+		if !p.awaitsReturns() || occupied && !s.lastRun.backedOff {
+			s.options.Runs.NoteRooms(occupied)
+		}
 	}
 }
 

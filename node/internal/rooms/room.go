@@ -25,12 +25,14 @@ type room struct {
 	partition *partition
 	name      string
 	members   []*member // sorted by number
-	highest   uint64    // the highest member number so far
+	highest   uint64    // the highest member number, mark or term so far
 	entries   uint64    // the number of entries created so far
 	unreached int       // bytes of broadcasts that no member has acknowledged
 	batching  bool      // changes of the member list are waiting for a timer
 	lastBatch time.Time // when such changes were last sent
 	recovery  recovery
+	list      listState
+	hosting   hosting
 }
 
 func newRoom(s *Service, name string) *room {
@@ -43,14 +45,35 @@ func (r *room) find(number uint64) (index int, found bool) {
 	return slices.BinarySearchFunc(r.members, number, func(m *member, n uint64) int { return cmp.Compare(m.number, n) })
 }
 
+// nextNumber returns a member number, a mark or a term. The clock keeps them ascending across restarts. They are even,
+// because the host sends its batches with an odd view.
+func (r *room) nextNumber() uint64 {
+	r.highest = max(r.highest+1, uint64(time.Now().UnixMicro()))
+	r.highest += r.highest % 2
+	return r.highest
+}
+
+// after runs an action later, unless the room has ended or moved.
+func (r *room) after(delay time.Duration, action func()) {
+	r.service.after(delay, func() {
+		if r.service.rooms[r.name] == r {
+			action()
+		}
+	})
+}
+
 func (r *room) add(m *member, q *roomwire.Request) {
 	resumed := r.recovery.admit(m.id, q)
 	m.number = q.Number
 	if !resumed {
-		// The clock keeps numbers ascending across restarts.
-		m.number = max(r.highest+1, uint64(time.Now().UnixMicro()))
+		m.number = r.nextNumber()
+	} else if isPlausible(q.View) {
+		r.highest = max(r.highest, q.View)
 	}
 	r.highest = max(r.highest, m.number)
+	if !r.list.complete { // the answer to the join ends any term that the member knows
+		r.hosting.term = r.nextNumber()
+	}
 	m.describe(q.State)
 	m.feed.roster = slices.Clone(r.members)
 	m.feed.open(m, q.Socket)
@@ -59,9 +82,8 @@ func (r *room) add(m *member, q *roomwire.Request) {
 	if resumed {
 		r.recovery.replay(m)
 	}
-	if !r.recovery.active() {
-		r.completeList(m)
-	}
+	r.list.review(r)
+	r.list.tell(m)
 
 	// A broadcast goes only to the members that its sender knows, so the new member is told Ready once the others have
 	// acknowledged its announcement, or after announceTimeout. Ready's own way to the member counts towards that.
@@ -70,6 +92,7 @@ func (r *room) add(m *member, q *roomwire.Request) {
 	oneWay := progressOf(r.service.options.Feeds, m.runtime).RoundTrip / 2
 	r.service.after(max(announceTimeout-oneWay, minAnnounceWait), announcement.freed)
 	r.announceChange(announcement, m)
+	r.hosting.review(r)
 
 	complete := r.partition.arrived(r.name, m.id)
 	if complete && r.recovery.active() {
@@ -82,32 +105,35 @@ func (r *room) tellReady(m *member) {
 	m.feed.ready = r.tell(m, roomwire.Event{Type: roomwire.Ready})
 }
 
-// completeList tells a member that it has the whole member list. It does so only once, although a room can begin to
-// recover hours after the join: see memberFeed.hasSentList.
-func (r *room) completeList(m *member) {
-	if !m.listComplete {
-		m.listComplete = true
-		r.tell(m, roomwire.Event{Type: roomwire.Complete})
-	}
-}
-
 func (r *room) remove(m *member, reason string) {
 	index, _ := r.find(m.number)
 	r.members = slices.Delete(r.members, index, index+1)
 	m.release()
-	r.announceLeave(m.number, reason)
+	if m == r.hosting.host {
+		r.hosting.review(r) // first, so that the next host can act on the leave
+	}
+	var mark uint64
+	if reason != roomwire.ReasonLeft || m.sent.unsettled.Len() > 0 {
+		mark = r.list.newMark(r)
+	}
+	r.announceLeave(m.number, reason, mark)
 	r.deleteIfEmpty()
 }
 
-func (r *room) announceLeave(number uint64, reason string) {
-	e := r.newEntry(roomwire.Event{Type: roomwire.Left, Number: number, Reason: reason}.Record(), len(r.members))
+func (r *room) announceLeave(number uint64, reason string, mark uint64) {
+	event := roomwire.Event{Type: roomwire.Left, Number: number, Reason: reason, Mark: mark}
+	e := r.newEntry(event.Record(), len(r.members))
 	r.recovery.keep(e)
 	r.announceChange(e, nil)
 }
 
 func (r *room) deleteIfEmpty() {
-	if len(r.members) == 0 && !r.recovery.active() {
-		delete(r.service.rooms, r.name)
+	if len(r.members) > 0 || r.recovery.active() || r.hosting.waiting {
+		return
+	}
+	delete(r.service.rooms, r.name)
+	if r.list.complete {
+		r.recovery.remember()
 	}
 }
 
@@ -131,15 +157,16 @@ func (r *room) setTerms(m *member, terms roomwire.Terms) {
 	if terms.ReadOnly != before.ReadOnly {
 		m.describe(m.state)
 		r.announce(r.newEntry(m.record, len(r.members)), m) // no state supersedes it, so it stays ahead of later batches
+		r.hosting.review(r)
 	}
 }
 
-// oldestWriter returns the number of the first member that is not read-only, or 0.
-func (r *room) oldestWriter() uint64 {
+// oldestWriter returns the first member that is not read-only, or nil.
+func (r *room) oldestWriter() *member {
 	if i := slices.IndexFunc(r.members, func(m *member) bool { return !m.terms.ReadOnly }); i >= 0 {
-		return r.members[i].number
+		return r.members[i]
 	}
-	return 0
+	return nil
 }
 
 func (r *room) publish(sender *member, b *roomwire.Batch) error {

@@ -50,6 +50,8 @@ type Options struct {
 	Recheck func(runtime address.Address)
 	// WatchConnections reports the sockets that open and end. changed must not block.
 	WatchConnections func(changed func(runtime address.Address, connected bool)) (stop func())
+	// Runs is nil unless this is a single node with storage.
+	Runs RunRecord
 	// Cluster makes Start spread the rooms over the nodes. It is nil on a single node.
 	Cluster *Cluster
 }
@@ -76,13 +78,15 @@ type Service struct {
 
 	mu         sync.Mutex // guards the following, all rooms, members and entries, and part of the feeder
 	closed     bool
+	stopping   bool // Flush was called
+	lastRun    lastRun
 	partitions [Partitions]*partition // nil for a partition that is served elsewhere
 	rooms      map[string]*room
 	members    map[string]*member   // by ID
 	byRuntime  map[string][]*member // by runtime URL
 	charged    sessioncost.Subscribers
 	removals   removals
-	recovered  recentSet // the rooms whose recovery has ended
+	recovered  recentSet // the empty rooms that have gone on without their former members
 	lost       recentSet // the members that were removed without leaving, by recovery.key
 	outages    lag.Watch // marked by each review at which the service can be reached
 	lastReturn time.Time // when a member last resumed in any room
@@ -95,13 +99,23 @@ func Start(runtime *host.Runtime, o Options) (*Service, error) {
 		return nil, err
 	}
 	if o.Cluster == nil {
-		copy(s.partitions[:], slices.Repeat([]*partition{newPartition(afterRestart)}, Partitions))
+		s.locked(s.adoptAll)
 	} else {
 		s.coordinator = newCoordinator(o.Cluster, s)
 		s.tasks.Go(func() { s.coordinator.run(s.ctx) })
 	}
 	s.endpoint.Listen(s.handle)
 	return s, nil
+}
+
+// adoptAll begins the one partition of a single node.
+func (s *Service) adoptAll() {
+	p := newPartition(afterRestart, s.options.Grace)
+	s.lastRun = lastRunOf(s.options.Runs)
+	if s.lastRun.backedOff {
+		p.awaitReturns(p.began.Add(lag.LongestReturn))
+	}
+	copy(s.partitions[:], slices.Repeat([]*partition{p}, Partitions))
 }
 
 // newService returns a service that has no partitions, and does not listen yet.
@@ -208,10 +222,8 @@ func (s *Service) serve(from string, q *roomwire.Request) (answer roomwire.Answe
 		err = errNotMember
 	case q.Do == roomwire.Remove:
 		err = s.removeOther(m, q)
-	case q.Do == roomwire.Leave && q.Lost && (q.Last == 0 || q.Last > m.sent.last):
-		s.remove(m, roomwire.ReasonLost)
 	case q.Do == roomwire.Leave:
-		s.remove(m, roomwire.ReasonLeft)
+		s.leave(m, q)
 	default: // a sync, or a join whose answer was lost
 		m.synced(q.Socket)
 		answer = m.timeout.renew(m)
@@ -226,6 +238,15 @@ func (s *Service) serve(from string, q *roomwire.Request) (answer roomwire.Answe
 		}
 	}
 	return answer, err
+}
+
+func (s *Service) leave(m *member, q *roomwire.Request) {
+	m.timeout.leaseEnd = time.Time{} // it knows that it is no host
+	if q.Lost && (q.Last == 0 || q.Last > m.sent.last) {
+		s.remove(m, roomwire.ReasonLost)
+	} else {
+		s.remove(m, roomwire.ReasonLeft)
+	}
 }
 
 // room returns the named room, or a new one that is not in s.rooms yet. The new room's partition is nil if another
@@ -250,7 +271,7 @@ func (s *Service) removeOther(m *member, q *roomwire.Request) error {
 	s.expel(r, q.ID)
 	// After a restart, the others still list a member that has not returned.
 	if _, present := r.find(q.Number); !present && q.Number != 0 && r.recovery.active() {
-		r.announceLeave(q.Number, roomwire.ReasonRemoved)
+		r.announceLeave(q.Number, roomwire.ReasonRemoved, 0)
 	}
 	return nil
 }

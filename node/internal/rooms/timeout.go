@@ -16,7 +16,8 @@ type timeoutWatch struct {
 	timeout time.Duration // 0 for a member without one
 	// lease is how long the member surely stays listed after a request. A disconnect or a restart can end a membership
 	// after the grace period, whatever its timeout.
-	lease time.Duration
+	lease    time.Duration
+	leaseEnd time.Time
 	// unanswered grows with each ping and not with the clock, so that a pause of this process counts against nobody.
 	unanswered time.Duration
 }
@@ -49,8 +50,9 @@ func (w *timeoutWatch) pingLater(m *member) {
 // renew handles a join or sync, and returns its answer.
 func (w *timeoutWatch) renew(m *member) roomwire.Answer {
 	if w.timeout == 0 {
-		return roomwire.Answer{}
+		return roomwire.Answer{Term: m.room.hosting.term}
 	}
 	w.unanswered = 0
-	return roomwire.Answer{Lease: w.lease.Milliseconds(), Number: m.number}
+	w.leaseEnd = time.Now().Add(w.lease)
+	return roomwire.Answer{Lease: w.lease.Milliseconds(), Number: m.number, Term: m.room.hosting.term}
 }

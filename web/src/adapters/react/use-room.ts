@@ -18,6 +18,10 @@ export interface UseRoomResult<State, Value = Untyped, Entry = Untyped> {
   readonly members: readonly Member<State>[];
   /** `members` without this one. */
   readonly others: readonly Member<State>[];
+  /** Whether `members` lacks nobody. False until the room is joined. */
+  readonly complete: boolean;
+  /** The room's host, if it has one. */
+  readonly host: Member<State> | undefined;
   /** `idle` without a name. Once the room is joined, this is the room's own status. */
   readonly status: "idle" | "joining" | "failed" | Room["status"];
   /** Why joining failed, the room closed, or the latest state was refused. */
@@ -87,6 +91,8 @@ export function useRoom<State>(
     room,
     members: useRoomField(room, "members") ?? nobody,
     others: useRoomField(room, "others") ?? nobody,
+    complete: useRoomField(room, "complete") ?? false,
+    host: useRoomField(room, "host"),
     status: useRoomField(room, "status") ?? (joinError ? "failed" : name ? "joining" : "idle"),
     error: joinError ?? [closed, refused].find((other) => other?.room === room && other?.error)?.error,
   };

@@ -6,6 +6,7 @@ import { warnIfUnknown, warnIgnored } from "../../base/unknown-names.ts";
 import { encodeValue, formBytes, formCbor } from "../../base/value.ts";
 import type { Delivery } from "./log.ts";
 import type { JoinOptions, RoomSendOptions } from "./types.ts";
+import { maxDirectLimit } from "./wire.ts";
 
 const maxName = 200;
 const maxState = 4096;
@@ -13,7 +14,6 @@ const maxState = 4096;
 const maxStateDepth = 127;
 const defaultDirectLimit = 16;
 // A runtime has no more direct connections than this.
-const maxDirectLimit = 64;
 const minTimeout = 1000;
 const recipientKeys = ["id", "to", "target", "except"];
 

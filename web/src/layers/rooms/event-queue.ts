@@ -22,6 +22,8 @@ interface Messages {
   batch: Batch;
   path: Path;
   reader: Reader;
+  /** See `HostTerm.serialOf`. */
+  serial: number;
 }
 interface Place {
   size: number;
@@ -42,6 +44,9 @@ type Item = Place & (Messages | { name: Exclude<Name, "message">; event: unknown
 export class EventQueue {
   /** Called before each event other than `change`. */
   beforeEvent: (() => void) | undefined;
+  /** Whether a `join` or `leave`, and all behind it, must wait until the next `schedule`. */
+  holdsChanges: ((handlesHost: boolean) => boolean) | undefined;
+  term = { acted: 0 };
   readonly #label: string;
   readonly #port: Port;
   readonly #handlers: Partial<Record<Name, readonly Handler[]>> = {};
@@ -67,7 +72,7 @@ export class EventQueue {
     const own: Handler = inCurrentZone((event) => handler(event)); // the same function may be added twice
     this.#handlers[name] = [...(this.#handlers[name] ?? []), own];
     if (name === "message") this.#lateHandler?.resolve();
-    this.#schedule();
+    this.schedule();
     return () => {
       this.#handlers[name] = this.#handlers[name]?.filter((other) => other !== own);
     };
@@ -95,7 +100,7 @@ export class EventQueue {
     this.#add({ name, event, slot, number: ++this.#pushed, size: itemOverhead + utf8(state).length });
   }
 
-  pushBatch(member: Member, batch: Batch, path: Path): void {
+  pushBatch(member: Member, batch: Batch, path: Path, serial = 0): void {
     const { key, to, body } = batch;
     const slot = key ? `${member.id} ${to} ${key}` : undefined;
     this.#add({
@@ -103,6 +108,7 @@ export class EventQueue {
       member,
       batch,
       path,
+      serial,
       slot,
       number: ++this.#pushed,
       reader: new Reader(body),
@@ -113,7 +119,7 @@ export class EventQueue {
   /** Begins to call handlers. */
   start(): void {
     this.#paused = false;
-    this.#schedule();
+    this.schedule();
   }
 
   close(): void {
@@ -136,7 +142,7 @@ export class EventQueue {
     if (item.slot) this.#replace(item.slot, item);
     this.#items.add(item);
     this.#bytes += item.size;
-    this.#schedule();
+    this.schedule();
   }
 
   // Removes the slot's older item, unless other messages have overtaken the slot.
@@ -160,7 +166,8 @@ export class EventQueue {
     for (const item of [...this.#unread, ...this.#items]) if (unwanted(item)) this.#remove(item);
   }
 
-  #schedule(): void {
+  /** Passes on the events that are due. */
+  schedule(): void {
     if (this.#paused) return;
     this.#paused = true;
     queueMicrotask(() => void this.#drain());
@@ -180,6 +187,11 @@ export class EventQueue {
           if (!item.reader.more) this.#remove(item);
           else if (this.#items.delete(item)) this.#unread.add(item);
         } else {
+          this.beforeEvent?.();
+          if (this.#isHeld(item)) {
+            this.#paused = false;
+            return;
+          }
           const overtaken = item.name === "leave" ? this.#overtakenBy(item.event as Member) : [];
           if (overtaken.length > 0 && !this.#lateHandler) {
             this.#lateHandler = deferred();
@@ -193,6 +205,10 @@ export class EventQueue {
       }
     }
     this.#paused = false;
+  }
+
+  #isHeld({ name }: Item): boolean {
+    return (name === "join" || name === "leave") && !!this.holdsChanges?.(!!this.#handlers.host?.length);
   }
 
   /** The unread messages of a member, if a handler is about to hear that it has left. */
@@ -219,7 +235,9 @@ export class EventQueue {
   #deliver(item: Messages): Promise<unknown>[] | undefined {
     try {
       const { form, bytes } = item.reader.message();
-      return this.emit("message", messageOf(item, decode(form, bytes)));
+      // A predecessor's message must not undo what this member has since sent as the host.
+      const fromHost = item.serial > this.term.acted;
+      return this.emit("message", messageOf(item, decode(form, bytes), fromHost));
     } catch (cause) {
       this.#unreadable(item, cause);
       return undefined;
@@ -239,9 +257,9 @@ export class EventQueue {
   };
 }
 
-function messageOf({ member, batch, path }: Messages, value: unknown): RoomMessage {
+function messageOf({ member, batch, path }: Messages, value: unknown, fromHost: boolean): RoomMessage {
   const { address: from, user } = member;
-  return { value, member, from, user, path, broadcast: batch.to === 0, latest: batch.key || undefined };
+  return { value, member, from, user, path, broadcast: batch.to === 0, latest: batch.key || undefined, fromHost };
 }
 
 export function decode(form: number, bytes: Bytes): unknown {

@@ -21,7 +21,10 @@ export interface Recipient {
 type Head = Pick<OwnBatch, "view" | "to" | "key" | "counts" | "unordered">;
 
 /** For whom a message is, and how it is delivered. */
-export type Delivery = Pick<Head, "to" | "key" | "unordered">;
+export interface Delivery extends Pick<Head, "to" | "key" | "unordered"> {
+  /** See `Standing.ownSerial`. */
+  serial?: number;
+}
 
 /** The batches for a packet, and the last one that was examined. */
 export interface Reading {

@@ -6,12 +6,14 @@ import type { Sequence } from "../sequence.ts";
 import { SocketFeed } from "../socket-feed.ts";
 import { flushLimit } from "../waiting.ts";
 import { Departure } from "./departure.ts";
+import { labelOf, roomError } from "./errors.ts";
 import { EventQueue } from "./event-queue.ts";
 import { Lease } from "./lease.ts";
 import { Publisher, type PublisherSettings } from "./publisher.ts";
-import { labelOf, Registration, roomError } from "./registration.ts";
-import { maxEarlySlots, type Peer, Roster } from "./roster.ts";
+import { Registration } from "./registration.ts";
+import { type Peer, Roster } from "./roster.ts";
 import type { Secret } from "./secret.ts";
+import { Standing } from "./standing.ts";
 import { receiptInterval } from "./unordered-route.ts";
 import {
   type Answer,
@@ -27,6 +29,7 @@ import {
   readPacket,
   readRecords,
   type Terms,
+  type WelcomeEvent,
 } from "./wire.ts";
 
 const complaintInterval = 10_000;
@@ -34,6 +37,8 @@ const complaintInterval = 10_000;
 const blockedBySettings = /-limit$|^refused$|^no-peer-connection$/;
 // What encryption adds to a batch, at most. Released nodes do not allow for it.
 const sealOverhead = 64;
+// A timer can fire just before the clock has reached its time.
+const timerSlack = 20;
 const earlyLane = "hyroute.unordered";
 
 /** The checked options of a join. */
@@ -52,6 +57,7 @@ export class Membership {
   readonly publisher: Publisher;
   readonly registration: Registration;
   readonly departure: Departure;
+  readonly standing: Standing;
   /** Only for a member with a timeout. */
   readonly lease: Lease | undefined;
   /** Resolves when the member list is known and the others know of this member. */
@@ -60,8 +66,6 @@ export class Membership {
   readonly stopped = deferred();
   /** Why the room takes no more calls. */
   ended: HyrouteError | undefined;
-  /** Until this time, members from before a restart of the node may be missing. */
-  incompleteUntil = 0;
   /** By so many bytes, the node's limit on a message is lower than usual. */
   overhead = 0;
   readonly secret: Secret | undefined;
@@ -95,6 +99,10 @@ export class Membership {
     this.roster = new Roster(self, this.events, secret, (text) =>
       this.#complain({ code: "wrong-secret", text: `${labelOf(name)}: ${text}` }),
     );
+    const isJoined = (): boolean => !this.ended && this.registration.connected && this.lease?.holds !== false;
+    this.standing = new Standing(port, this.roster, this.events, isJoined);
+    this.events.term = this.roster.term;
+    this.events.holdsChanges = (handlesHost) => (handlesHost || !!timeout) && this.standing.suspended;
     this.publisher = new Publisher(port, this.roster, settings, {
       transmit: (sequence, to, packet) => this.#transmit(sequence, to, packet),
       post: (sequence, to, value, small) =>
@@ -135,7 +143,9 @@ export class Membership {
   }
 
   changed(): void {
-    if (!this.ended) this.events.emit("change", undefined);
+    if (this.ended) return;
+    this.standing.review();
+    this.events.emit("change", undefined);
   }
 
   /** Takes a packet that came one way. False tells the sender to ask what this member has. */
@@ -145,19 +155,18 @@ export class Membership {
     return last !== undefined && last >= (packet!.batches.at(-1)?.seq ?? packet!.after);
   }
 
-  /** Takes early copies or a receipt, if the tag is that of a member of this runtime. */
-  takeDatagram(runtime: string, tag: number, batches: Batch[]): void {
+  /** Takes early copies or a receipt. */
+  takeDatagram(peer: Peer, batches: Batch[]): void {
     const { roster } = this;
-    const peer = roster.datagramSender(runtime, tag);
-    if (!peer) return;
     if (batches.length === 0) {
       this.publisher.receipt(peer.number);
       return;
     }
+    if (peer.member.readOnly) return;
     for (const batch of batches) roster.receiveCopy(peer, { ...batch, view: batch.view + roster.number }, "direct");
-    const { early, receiptAt = -Infinity } = peer.history;
-    if (early?.size === maxEarlySlots || this.#port.now() - receiptAt < receiptInterval) return;
-    peer.history.receiptAt = this.#port.now();
+    const { early } = peer.history;
+    if (!early || early.full || this.#port.now() - early.receiptAt < receiptInterval) return;
+    early.receiptAt = this.#port.now();
     this.#sendDatagrams(peer, []);
   }
 
@@ -216,6 +225,7 @@ export class Membership {
     if (this.ended) return;
     this.ended = cause;
     this.ready.reject(cause);
+    this.standing.end(cause);
     for (const reject of this.#removals) reject(cause);
     this.events.close();
     this.events.emit("change", undefined);
@@ -328,6 +338,25 @@ export class Membership {
     if (readOnly !== this.roster.self.readOnly) this.roster.updateSelf({ readOnly });
   }
 
+  #welcome(record: WelcomeEvent): void {
+    const { wait = 0, secrets = false } = record;
+    this.registration.lostFeed = false;
+    const renumbered = this.roster.welcome(record);
+    this.standing.incompleteUntil = this.#port.now() + wait;
+    if (wait && !record.hosts) this.#port.after(wait + timerSlack, () => this.changed()); // compat(0.7.0)
+    this.#vetted = secrets;
+    this.overhead = this.secret && !secrets ? sealOverhead : 0;
+    this.#setTerms(record);
+    this.publisher.resume();
+    // compat(0.4.0): a service that has removed a member lets it resume if it returns from another service.
+    const cameBack = this.#epochs.includes(this.registration.epoch);
+    this.#epochs = [...this.#epochs.slice(-1), this.registration.epoch];
+    if (!this.#joined) return;
+    if (renumbered || cameBack) this.events.push("gap", { member: undefined });
+    this.publisher.restart(renumbered);
+    for (const log of this.departure.openLogs) log.rejoined();
+  }
+
   #apply(record: FeedRecord, index: number): void {
     const { roster, publisher } = this;
     switch (record.type) {
@@ -347,6 +376,7 @@ export class Membership {
           this.stop(new HyrouteError("refused", text, { reason: "removed" }));
         } else roster.remove(roster.peers.get(record.number), record.reason);
         roster.strangers.delete(record.number);
+        roster.continuity.see(record.mark);
         break;
       case "terms":
         this.#setTerms(record);
@@ -359,32 +389,24 @@ export class Membership {
         for (const log of this.departure.openLogs) log.rejoined();
         break;
       case "complete":
-        roster.removeUnconfirmed();
+        roster.complete(record);
         break;
-      case "welcome": {
+      case "host":
+        roster.appoint(record);
+        break;
+      case "flushed":
+        roster.continuity.flush();
+        break;
+      case "welcome":
         this.#socketFeed.replace(record);
         if (this.registration.keyDeleted) this.registration.notice("recheck"); // a sync asks for the socket again
         this.registration.keyDeleted = false;
-        if (index > 0) break; // it only brings a new key
-        this.registration.lostFeed = false;
-        const renumbered = roster.welcome(record.number, record.user);
-        this.incompleteUntil = this.#port.now() + (record.wait ?? 0);
-        this.#vetted = !!record.secrets;
-        this.overhead = this.secret && !record.secrets ? sealOverhead : 0;
-        this.#setTerms(record);
-        publisher.resume();
-        // compat(0.4.0): a service that has removed a member lets it resume if it returns from another service.
-        const cameBack = this.#epochs.includes(this.registration.epoch);
-        this.#epochs = [...this.#epochs.slice(-1), this.registration.epoch];
-        if (!this.#joined) break;
-        if (renumbered || cameBack) this.events.push("gap", { member: undefined });
-        publisher.restart(renumbered);
-        for (const log of this.departure.openLogs) log.rejoined();
+        if (index === 0) this.#welcome(record); // a later one only brings a new key
         break;
-      }
       case "ready":
         this.#joined = true;
         publisher.reroute();
+        this.standing.review();
         this.#finishJoin();
     }
   }

@@ -131,8 +131,9 @@ export class Publisher {
   }
 
   /** Queues a message, and resolves when the sender may go on. */
-  add({ to, key, unordered }: Delivery, form: number, bytes: Uint8Array): Promise<void> {
-    const { view, peers } = this.#roster;
+  add({ to, key, unordered, serial }: Delivery, form: number, bytes: Uint8Array): Promise<void> {
+    const { peers } = this.#roster;
+    const view = this.#roster.viewFor(serial);
     if (to === 0) {
       this.#checkpoints.beforeBroadcast();
       this.#log.add({ view, to, key, unordered }, this.#log.everyone, form, bytes);

@@ -1,8 +1,9 @@
 import { type Deferred, deferred } from "../../base/async.ts";
 import { HyrouteError } from "../../base/errors.ts";
-import type { Change, Incoming, Port } from "../port.ts";
+import type { Change, Port } from "../port.ts";
 import type { Sequence } from "../sequence.ts";
-import { isPassing, retry, slidingTimer, timeLeft, withFreshLogin } from "../waiting.ts";
+import { retry, slidingTimer, timeLeft, withFreshLogin } from "../waiting.ts";
+import { isMalformed, isTemporary, labelOf, roomError } from "./errors.ts";
 import type { Lease } from "./lease.ts";
 import { Locator } from "./locator.ts";
 import { LullWatch } from "./lull.ts";
@@ -35,6 +36,8 @@ interface Answer {
   /** With a timeout: for so many milliseconds, the member with this `number` will not be lost. */
   readonly lease?: number;
   readonly number?: number;
+  /** All earlier terms of a host have ended. */
+  readonly term?: number;
 }
 
 export interface RegistrationSettings {
@@ -233,10 +236,10 @@ export class Registration {
     const { locator } = this;
     const { address } = this.#roster.self;
     const away = this.#awaySince === undefined ? 0 : Math.round(this.#port.now() - this.#awaySince);
-    const { number, peers } = this.#roster;
+    const { number, peers, view, continuity } = this.#roster;
     const digest = [number, ...peers.keys()].reduce((sum, member) => (sum + member) % 2 ** 32, 0);
-    const resumed = this.lostFeed ? undefined : { number, digest };
-    const previous = { ...resumed, epoch: this.epoch, away, removed: this.#removed };
+    const resumed = this.lostFeed ? undefined : { number, digest, view };
+    const previous = { ...resumed, ...continuity.claim, epoch: this.epoch, away, removed: this.#removed };
     const join = { do: "join", version: protocolVersion, room: this.#room, run: this.#port.self().run };
     const { lazy, lease } = this.#settings;
     const request = {
@@ -438,13 +441,16 @@ export class Registration {
     const socket = this.keyDeleted && this.#admission ? undefined : this.#port.feedMode?.();
     const sent = this.#port.now();
     const answer = this.#request({ ...value, socket }, to);
-    if (this.#settings.lease) answer.then((granted) => this.#renewLease(sent, granted)).catch(() => undefined);
+    answer.then((granted) => this.#applyAnswer(sent, granted)).catch(() => undefined);
     this.locator.watch(to, answer);
     return answer;
   }
 
-  #renewLease(sent: number, { lease, number, service }: Answer): void {
-    if (lease) this.#settings.lease!.renew(sent + lease, number);
+  #applyAnswer(sent: number, { lease, number, service, term }: Answer): void {
+    this.#roster.term.answered(term);
+    if (this.#roster.term.outdated) this.#hooks.changed();
+    if (!this.#settings.lease) return;
+    if (lease) this.#settings.lease.renew(sent + lease, number);
     else if (!service) {
       void this.leave(true);
       this.#hooks.refused(roomError(this.#room, new HyrouteError("no-listener", ""), "a timeout"));
@@ -468,28 +474,4 @@ export class Registration {
       throw roomError(this.#room, cause as HyrouteError);
     }
   }
-}
-
-function isTemporary(error: HyrouteError): boolean {
-  return error.reason ? error.reason === "not-member" || error.reason === "unavailable" : isPassing(error);
-}
-
-/** Whether the node will never take the request as it is. */
-function isMalformed({ code, cause }: HyrouteError): boolean {
-  const status = ((cause as HyrouteError).cause as Incoming | undefined)?.code;
-  return status === 400 || status === 413 || code === "unsupported-payload" || code === "too-big";
-}
-
-export function labelOf(room: string): string {
-  return `room ${JSON.stringify(room)}`;
-}
-
-/** Turns the failure of a request to one of the node's services into an error with its reason. */
-export function roomError(room: string, cause: HyrouteError, service = "rooms"): HyrouteError {
-  const refusal: { reason?: string; text?: string } | undefined =
-    cause.code === "no-listener"
-      ? { reason: "unsupported", text: `the node is too old for ${service}; upgrade it` }
-      : (cause.cause as Incoming | undefined)?.value;
-  const text = `${labelOf(room)}: ${refusal?.text ?? cause.message}`;
-  return new HyrouteError(refusal ? "refused" : cause.code, text, { cause, reason: refusal?.reason });
 }

@@ -7,9 +7,9 @@ import { type Body, encodeValue, ownedBytes } from "../../base/value.ts";
 import type { Incoming, Layer, Port, TimeLimit } from "../port.ts";
 import { retry, within } from "../waiting.ts";
 import { checkName, copyState, deliveryOf, directLimitOf, secretOf, timeoutOf } from "./arguments.ts";
+import { labelOf } from "./errors.ts";
 import type { Delivery } from "./log.ts";
 import { Membership, type Settings } from "./membership.ts";
-import { labelOf } from "./registration.ts";
 import { Secret } from "./secret.ts";
 import { FirstRead } from "./stored/first-read.ts";
 import { openLog } from "./stored/room-log.ts";
@@ -34,7 +34,7 @@ const joinOptions: (keyof JoinOptions)[] = [
   "greets",
   "reads",
 ];
-const eventNames: (keyof RoomEvents)[] = ["message", "join", "leave", "state", "gap", "change", "close"];
+const eventNames: (keyof RoomEvents)[] = ["message", "join", "leave", "state", "host", "gap", "change", "close"];
 
 /** The layer of rooms. */
 export class Rooms implements Layer {
@@ -86,8 +86,10 @@ export class Rooms implements Layer {
   receiveDatagram(runtime: string, message: Bytes): void {
     const datagram = readDatagram(message);
     if (!datagram) return;
-    for (const membership of this.#memberships.values())
-      membership.takeDatagram(runtime, datagram.tag, datagram.batches);
+    for (const membership of this.#memberships.values()) {
+      const peer = membership.roster.datagramSender(runtime, datagram.tag);
+      if (peer) membership.takeDatagram(peer, datagram.batches);
+    }
   }
 
   flush(limit: TimeLimit): Promise<unknown> {
@@ -173,9 +175,17 @@ class JoinedRoom implements Room {
   }
 
   get status(): Room["status"] {
-    const { ended, registration, lease } = this.#membership;
+    const { ended, standing } = this.#membership;
     if (ended) return "closed";
-    return registration.connected && lease?.holds !== false ? "joined" : "reconnecting";
+    return standing.isJoined() ? "joined" : "reconnecting";
+  }
+
+  get complete(): boolean {
+    return this.#membership.standing.complete;
+  }
+
+  get host(): Member | undefined {
+    return this.#membership.standing.host;
   }
 
   get fanout(): Room["fanout"] {
@@ -183,7 +193,7 @@ class JoinedRoom implements Room {
   }
 
   get incompleteFor(): number {
-    return Math.max(0, this.#membership.incompleteUntil - this.#port.now());
+    return Math.max(0, this.#membership.standing.incompleteUntil - this.#port.now());
   }
 
   get beforeLeave(): Room["beforeLeave"] {
@@ -192,6 +202,11 @@ class JoinedRoom implements Room {
 
   set beforeLeave(action: Room["beforeLeave"]) {
     this.#membership.departure.beforeLeave = action;
+  }
+
+  whenComplete(): Promise<void> {
+    const { ended, standing } = this.#membership;
+    return ended ? Promise.reject(ended) : standing.whenComplete();
   }
 
   settled(): Promise<void> {
@@ -270,9 +285,11 @@ class JoinedRoom implements Room {
   }
 
   #send(to: number, value: unknown, options: RoomSendOptions | undefined): Promise<void> {
-    return this.#call(() => {
-      const delivery = options ? deliveryOf(to, options) : { to, key: "" };
+    return this.#call(({ standing, roster }) => {
+      const delivery: Delivery = options ? deliveryOf(to, options) : { to, key: "" };
       const body = encodeValue(value);
+      delivery.serial = standing.ownSerial;
+      if (delivery.serial) roster.term.acted = delivery.serial;
       if (body.bytes instanceof Promise || this.#encoding > 0) return this.#publishLater(delivery, body);
       return this.#publish(delivery, body.form, body.bytes);
     });

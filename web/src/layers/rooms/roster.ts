@@ -1,24 +1,27 @@
 import { type Deferred, deferred } from "../../base/async.ts";
 import type { Path } from "../../base/lines.ts";
+import { Continuity } from "./continuity.ts";
+import { EarlyCopies } from "./early-copies.ts";
 import type { EventQueue } from "./event-queue.ts";
+import { HostTerm } from "./host-term.ts";
 import type { Recipient } from "./log.ts";
 import type { Opener, Sealer, Secret } from "./secret.ts";
 import type { LeaveReason, Member } from "./types.ts";
 import {
   type Batch,
+  type CompleteEvent,
   datagramTag,
   earlyCopies,
+  type HostEvent,
   isFor,
   isSealed,
   type MemberEvent,
+  maxDirectLimit,
   type Packet,
-  slotOf,
+  type WelcomeEvent,
 } from "./wire.ts";
 
 const maxDeparted = 4096;
-
-/** Bounds what is remembered of one sender's early copies. Beyond it, values take the reliable route. */
-export const maxEarlySlots = 1024;
 
 /** What this member has exchanged with the one with this `id`, under whatever numbers the node has listed that. */
 interface History extends Recipient {
@@ -27,10 +30,7 @@ interface History extends Recipient {
   /** It was told, or can tell, which broadcast is its first. */
   started: boolean;
   readonly opener: Opener | undefined;
-  /** By slot, its unordered batches that have overtaken the reliable route, in the order of their arrival. */
-  early?: Map<string, number>;
-  /** When one of its datagrams was last confirmed. */
-  receiptAt?: number;
+  early?: EarlyCopies;
 }
 
 /** Another member. */
@@ -47,10 +47,12 @@ export interface Peer {
 /** The member list, and how far each member's messages have been received. */
 export class Roster {
   readonly peers = new Map<number, Peer>();
+  readonly continuity = new Continuity();
+  readonly term = new HostTerm();
   self: Member;
   /** This member's number; 0 before the first welcome. */
   number = 0;
-  /** The highest member number so far. */
+  /** The highest member number or term so far. */
   view = 0;
   /** Counts the changes. */
   version = 0;
@@ -67,6 +69,8 @@ export class Roster {
   readonly #departed = new Map<string, History>();
   // The highest view in the batches of those that were dropped from there.
   #forgottenView = 0;
+  // By runtime and datagram tag. It is made for the first datagram after a change.
+  #byTag: Map<string, Peer> | undefined;
   #nextChange: Deferred<void> | undefined;
   #lists: { members: readonly Member[]; others: readonly Member[] } | undefined;
 
@@ -106,7 +110,10 @@ export class Roster {
   }
 
   /** The node begins a new member list. Returns true if it did not continue the previous membership. */
-  welcome(number: number, user: string | undefined): boolean {
+  welcome({ number, user, hosts = false }: WelcomeEvent): boolean {
+    this.continuity.welcome(number === this.number);
+    this.term.welcome(hosts);
+    this.version++;
     for (const peer of this.peers.values()) peer.confirmed = false;
     if (number === this.number) return false;
     this.number = number;
@@ -157,7 +164,7 @@ export class Roster {
     this.peers.delete(number);
     this.#byId.delete(member.id);
     if (peer.guest) return;
-    const heard = history.last > 0 || history.early;
+    const heard = history.last > 0 || history.early?.used;
     if (this.secret || (reason !== "left" && heard)) this.#remember(history);
     this.#changed();
     // A member that leaves during the join is in no list, but its messages are queued.
@@ -165,14 +172,37 @@ export class Roster {
   }
 
   /** The node's list is complete. */
-  removeUnconfirmed(): void {
-    for (const peer of this.peers.values()) if (!peer.confirmed) this.remove(peer, "lost");
+  complete(event: CompleteEvent): void {
+    if (event.missed) this.#events.push("gap", { member: undefined });
+    // The node may have ended with the last messages of a member that has left.
+    const unsure = this.term.offered && this.continuity.resumed && !event.sure && !event.missed;
+    for (const peer of this.peers.values()) {
+      if (peer.confirmed) continue;
+      if (unsure && !peer.member.readOnly) this.#events.push("gap", { member: peer.member });
+      this.remove(peer, "lost");
+    }
+    this.continuity.complete(event.mark);
+    this.appoint(event);
+  }
+
+  appoint({ number = 0, term = 0 }: HostEvent): void {
+    this.term.begin(number, term);
+    this.view = Math.max(this.view, term);
+    this.version++;
+  }
+
+  /** The view for a message, whose call was made as the host under this serial, or under 0 as an ordinary member. */
+  viewFor(serial: number | undefined): number {
+    if (!serial || serial !== this.term.serial) return this.view;
+    return this.view - (this.view % 2) + 1;
   }
 
   /** Takes a packet from a verified address. Returns the sender's position, or undefined if it may not send. */
   receivePacket(from: string, { sender, target, after, batches }: Packet, path: Path): number | undefined {
     const peer = this.#byId.get(from);
     if (peer?.number !== sender || peer.member.readOnly || target !== this.number) return undefined;
+    // The sender repeats the packet, by when the node's feed has caught up.
+    if (batches.some((batch) => this.term.isEarly(sender, batch, this.view))) return peer.history.last;
     if (after === earlyCopies) for (const batch of batches) this.receiveCopy(peer, batch, path);
     else if (after <= peer.history.last) for (const batch of batches) this.receive(peer, batch, path);
     return peer.history.last;
@@ -187,32 +217,38 @@ export class Roster {
     if (opened) history.last = batch.seq;
     else this.#warn(`dropped a message in the name of ${member.address} that was not encrypted with the secret`);
     if (!opened || opened.missed) this.#events.push("gap", { member });
-    const newest = history.early?.get(slotOf(batch)) ?? 0;
-    if (history.early) dropPassed(history.early, history.last);
-    if (!opened?.body.length) return;
-    if (batch.seq >= newest) history.early?.delete(slotOf(batch));
-    if (batch.seq > newest) this.#events.pushBatch(member, { ...batch, body: opened.body }, path);
+    if (!opened) return;
+    const isNew = history.early?.isNew(batch) ?? true;
+    history.early?.pass(batch);
+    if (isNew && opened.body.length > 0) this.#push(peer, { ...batch, body: opened.body }, path);
   }
 
   /** Takes an early copy, which may be old or a duplicate. */
   receiveCopy(peer: Peer | undefined, batch: Batch, path: Path): void {
-    if (!peer || batch.seq <= peer.history.last || !isFor(batch, this.number)) return;
-    const { member, history } = peer;
-    history.early ??= new Map();
-    const newest = history.early.get(slotOf(batch)) ?? 0;
-    if (member.readOnly || !batch.key || batch.seq <= newest || history.early.size >= maxEarlySlots) return;
+    if (!peer || peer.member.readOnly) return;
+    const { history } = peer;
+    history.early ??= new EarlyCopies();
+    const isNew = batch.seq > history.last && history.early.isNew(batch);
+    if (!isNew || !batch.key || !isFor(batch, this.number) || history.early.full) return;
+    if (this.term.isEarly(peer.number, batch, this.view)) return;
     const opened = history.opener ? history.opener.batch(batch, this.self.id, true) : batch;
     if (!opened?.body.length) return;
-    history.early.delete(slotOf(batch));
-    history.early.set(slotOf(batch), batch.seq);
-    this.#events.pushBatch(member, { ...batch, body: opened.body }, path);
+    history.early.add(batch);
+    this.#push(peer, { ...batch, body: opened.body }, path);
   }
 
   /** The member of that runtime whose datagrams have this tag. */
   datagramSender(runtime: string, tag: number): Peer | undefined {
-    return [...this.peers.values()].find(
-      ({ member }) => member.runtime === runtime && datagramTag(member.id, this.self.id, this.number) === tag,
-    );
+    const keyOf = ({ member }: Peer): string =>
+      `${member.runtime} ${datagramTag(member.id, this.self.id, this.number)}`;
+    // A larger room has no direct paths.
+    if (this.peers.size >= maxDirectLimit) return undefined;
+    this.#byTag ??= new Map([...this.peers.values()].map((peer) => [keyOf(peer), peer]));
+    return this.#byTag.get(`${runtime} ${tag}`);
+  }
+
+  #push({ member, number }: Peer, batch: Batch, path: Path): void {
+    this.#events.pushBatch(member, batch, path, this.term.serialOf(number, batch));
   }
 
   #historyOf(id: string, number: number): History {
@@ -246,15 +282,8 @@ export class Roster {
   #changed(): void {
     this.version++;
     this.#lists = undefined;
+    this.#byTag = undefined;
     this.#nextChange?.resolve();
     this.#nextChange = undefined;
-  }
-}
-
-/** Frees the oldest slots that the reliable route has passed. After a gap, it never brings their keys. */
-function dropPassed(early: Map<string, number>, last: number): void {
-  for (const [slot, seq] of early) {
-    if (seq > last) return;
-    early.delete(slot);
   }
 }

@@ -80,6 +80,8 @@ export interface RoomMessage<State = unknown, Value = Untyped> extends Pick<Mess
   readonly broadcast: boolean;
   /** The key, if it was sent with the option `latest`. */
   readonly latest: string | undefined;
+  /** The room's host has sent it, in its present term (docs/games.md). */
+  readonly fromHost: boolean;
 }
 
 /** The events of a room. */
@@ -92,9 +94,11 @@ export interface RoomEvents<State = unknown, Value = Untyped> {
   leave: Member<State> & { readonly reason: LeaveReason };
   /** The `state` or `readOnly` of another member has changed. */
   state: Member<State>;
+  /** The room has a first or another `host`, has none, or has the same one again. */
+  host: Member<State> | undefined;
   /** Messages of that member were missed, or of any member if it is undefined. */
   gap: { readonly member: Member<State> | undefined };
-  /** `members`, `self`, `status` or `fanout` has changed. */
+  /** `members`, `self`, `status`, `complete`, `host` or `fanout` has changed. */
   change: undefined;
   /** The membership is over. `error` is undefined after `leave` or `me.close`. */
   close: { readonly error: HyrouteError | undefined };
@@ -123,6 +127,13 @@ export interface Room<State = unknown, Value = Untyped, Entry = Untyped> {
   readonly others: readonly Member<State>[];
   /** `reconnecting` while the room has no connection to the node or its `timeout` has run out; `closed` at the end. */
   readonly status: "joined" | "reconnecting" | "closed";
+  /** False while `members` may be wrong: unless the status is `joined`, and while members return after a restart. */
+  readonly complete: boolean;
+  /**
+   * The longest-standing member that may write. Undefined unless the list is `complete`. With `timeout`, two members
+   * never both take themselves for the host (docs/games.md).
+   */
+  readonly host: Member<State> | undefined;
   /** Who copies this member's messages for the others: the member itself, or the node. */
   readonly fanout: "direct" | "node";
   /** For so many milliseconds, members from before a restart of the node may be missing. @internal */
@@ -137,6 +148,12 @@ export interface Room<State = unknown, Value = Untyped, Entry = Untyped> {
   uploaded(to: string): Promise<void>;
   /** The socket's progress, as in `Port`. `idleFor` is the time since it last moved part of a backlog. @internal */
   progress(): { readonly idleFor: number; readonly roundTrip: number; readonly packetSize: number };
+  /**
+   * Resolves when the member list is `complete`. It has no deadline.
+   *
+   * @throws `closed`, or the error that has ended the membership.
+   */
+  whenComplete(): Promise<void>;
   /**
    * Sends a value of at most 1 MiB to all of `others`. Resolves when it is queued and the fastest member is within 1
    * MiB of it, so awaiting it gives back-pressure but no receipt. It has no deadline.

@@ -6,6 +6,9 @@ import type { LeaveReason } from "./types.ts";
 /** How many bytes a member may fall behind. */
 export const maxBacklog = 32 << 20;
 
+/** The size of the largest room in which members send to each other themselves. */
+export const maxDirectLimit = 64;
+
 /** What a member states in its join. Members without it know neither terms nor removal. */
 export const version = 1;
 
@@ -91,19 +94,38 @@ export interface WelcomeEvent extends Terms {
   user?: string;
   wait?: number;
   secrets?: boolean;
+  /** The node appoints hosts, and sends `complete` only after the wait. */
+  hosts?: boolean;
   /** The number of the feed on the socket, if the node offers one. */
   feed?: number;
   /** The key of that feed, in hex. */
   key?: string;
 }
 
+export interface HostEvent {
+  /** Of the host, if there is one. */
+  number?: number;
+  term?: number;
+}
+
+export interface CompleteEvent extends HostEvent {
+  type: "complete";
+  mark?: number;
+  /** The member has resumed, but may lack messages. */
+  missed?: boolean;
+  /** It lacks none, even of members that have not returned. */
+  sure?: boolean;
+}
+
 export type FeedRecord =
   | MemberEvent
   | WelcomeEvent
   | ({ type: "terms" } & Terms)
-  | { type: "leave"; number: number; reason: LeaveReason }
+  | { type: "leave"; number: number; reason: LeaveReason; mark?: number }
+  | CompleteEvent
+  | ({ type: "host" } & HostEvent)
   | { type: "progress"; reached?: number; settled?: number }
-  | { type: "complete" | "ready" | "moved" | "owner" | "ping" }
+  | { type: "flushed" | "ready" | "moved" | "owner" | "ping" }
   | { type: "batch"; sender: number; batch: Batch };
 
 /** Events and batches from the node. */

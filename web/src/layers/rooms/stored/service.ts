@@ -3,7 +3,7 @@ import { HyrouteError } from "../../../base/errors.ts";
 import type { Incoming, Outgoing, Port } from "../../port.ts";
 import { Sequence } from "../../sequence.ts";
 import { sleep } from "../../waiting.ts";
-import { labelOf, roomError } from "../registration.ts";
+import { labelOf, roomError } from "../errors.ts";
 import type { RoomLogInfo } from "./types.ts";
 import { type Answer, encodeRequest, historyVersion, readAnswer, streamsVersion } from "./wire.ts";
 

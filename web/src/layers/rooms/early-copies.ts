@@ -1,0 +1,37 @@
+import { type Batch, slotOf } from "./wire.ts";
+
+// Bounds what is remembered of one sender's copies. Beyond it, values take the reliable route.
+const maxSlots = 1024;
+
+/** The unordered values of one sender that have overtaken its reliable route. */
+export class EarlyCopies {
+  /** When one of its datagrams was last confirmed. */
+  receiptAt = -Infinity;
+  /** One of the copies was taken. */
+  used = false;
+  // By slot, in the order of their arrival.
+  readonly #newest = new Map<string, number>();
+
+  get full(): boolean {
+    return this.#newest.size >= maxSlots;
+  }
+
+  isNew(batch: Batch): boolean {
+    return batch.seq > (this.#newest.get(slotOf(batch)) ?? 0);
+  }
+
+  add(batch: Batch): void {
+    this.used = true;
+    this.#newest.delete(slotOf(batch));
+    this.#newest.set(slotOf(batch), batch.seq);
+  }
+
+  /** Frees the slots that the reliable route has passed with this batch. After a gap, it never brings their keys. */
+  pass(batch: Batch): void {
+    if (this.#newest.get(slotOf(batch))! <= batch.seq) this.#newest.delete(slotOf(batch));
+    for (const [slot, seq] of this.#newest) {
+      if (seq > batch.seq) return;
+      this.#newest.delete(slot);
+    }
+  }
+}
