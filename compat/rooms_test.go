@@ -84,6 +84,16 @@ func TestDocuments(t *testing.T) {
 	run(t, testbed.Current().Root, "node", args...)
 }
 
+// TestMatch is the short form of the model of a match, beside which members of all releases get HTTP broadcasts.
+func TestMatch(t *testing.T) {
+	start(t)
+	args := []string{"web/test/match/run.mjs"}
+	for _, release := range releases[1:] {
+		args = append(args, release.Name+"="+release.Root)
+	}
+	run(t, testbed.Current().Root, "node", args...)
+}
+
 // TestHTTPAPI has released receivers see the verified user of a call.
 func TestHTTPAPI(t *testing.T) {
 	eachRelease(t, second, func(t *testing.T, release, current testbed.Build) {
