@@ -34,6 +34,7 @@ func (a *application) call(ctx context.Context, name string, with layertest.Fiel
 	switch m := a.membership.Load(); name {
 	case "join":
 		o := Options{State: with.JSON("state"), DirectLimit: with.Int("directLimit"), Secret: with.Text("secret")}
+		o.HostEvents = with["hostEvents"] == true
 		if m, err = a.client.Join(ctx, with.Text("room"), o); err == nil {
 			a.membership.Store(m)
 			if with["late"] != true {
@@ -43,7 +44,7 @@ func (a *application) call(ctx context.Context, name string, with layertest.Fiel
 	case "listen":
 		go a.read(ctx, m)
 	case "broadcast", "send":
-		slot := Head{Key: with.Text("latest")}
+		slot := Head{Key: with.Text("latest"), Unordered: with["unordered"] == true}
 		if name == "send" {
 			slot.To, err = m.Find(with.Text("to"))
 		}
@@ -54,6 +55,8 @@ func (a *application) call(ctx context.Context, name string, with layertest.Fiel
 		err = m.SetState(ctx, with.JSON("state"))
 	case "remove":
 		err = m.Remove(ctx, with.Text("member"))
+	case "whenComplete":
+		err = m.WaitComplete(ctx)
 	case "leave":
 		err = m.Leave(ctx)
 	case "status":
@@ -110,14 +113,18 @@ func (a *application) status(m *Membership) layertest.Fields {
 	s := m.Status()
 	return layertest.Fields{
 		"members": ids, "state": s.Self.State, "connected": s.Connected, "direct": s.Direct,
+		"complete": s.Complete, "host": s.Host.ID,
 		"incompleteFor": max(0, s.IncompleteUntil.Sub(a.port.Now()).Milliseconds()),
 	}
 }
 
 func (a *application) read(ctx context.Context, m *Membership) {
-	names := map[Kind]string{Message: "message", Gap: "gap", Joined: "join", Left: "leave", Changed: "state"}
+	names := map[Kind]string{
+		Message: "message", Gap: "gap", Joined: "join", Left: "leave", Changed: "state", HostChanged: "host",
+	}
 	for e, ok := m.Next(ctx); ok; e, ok = m.Next(ctx) {
 		fields := layertest.Fields{"member": e.Member.ID, "state": e.Member.State, "reason": e.Reason, "latest": e.Slot.Key}
+		fields["fromHost"] = e.FromHost
 		if len(e.Body) > 100 {
 			fields["size"] = len(e.Body)
 		} else {

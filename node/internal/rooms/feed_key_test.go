@@ -72,7 +72,8 @@ func TestTheMemberListIsNeverCompletedAfterANewKey(t *testing.T) {
 		room := m.receiver.room
 		m.receiver.listComplete = false
 		m.ageKey()
-		room.list.finish(room)
+		room.list.complete = true
+		room.list.tell(m.receiver)
 		m.ageKey()
 		m.round()
 		if len(m.session) > 0 {

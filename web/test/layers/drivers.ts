@@ -49,10 +49,11 @@ export const rooms: Driver = (port) => {
   let room: Room;
   let log: RoomLog;
   let held: Deferred<void> | undefined;
-  const receive = ({ member, value, latest }: RoomMessage): Promise<void> | undefined => {
+  const receive = ({ member, value, latest, fromHost }: RoomMessage): Promise<void> | undefined => {
     port.event("message", {
       member: member.id,
       latest,
+      fromHost,
       ...(value.length > 100 ? { size: value.length } : { text: value }),
     });
     return held?.promise;
@@ -60,19 +61,21 @@ export const rooms: Driver = (port) => {
   return {
     layer,
     calls: {
-      join: async ({ room: name, late, ...options }) => {
+      join: async ({ room: name, late, hostEvents, ...options }) => {
         room = await layer.join(name, options);
         if (!late) room.on("message", receive);
         for (const name of ["join", "state", "leave"] as const)
           room.on(name, (member) => port.event(name, { ...member, member: member.id }));
+        if (hostEvents) room.on("host", (host) => port.event("host", { member: host?.id }));
         room.on("gap", ({ member }) => port.event("gap", { member: member?.id }));
         room.on("close", ({ error }) => error && port.event("close", { code: error.code, reason: error.reason }));
       },
       listen: () => void room.on("message", receive),
-      broadcast: ({ text, times = 1, latest }) => room.broadcast(text.repeat(times), { latest }),
+      broadcast: ({ text, times = 1, latest, unordered }) => room.broadcast(text.repeat(times), { latest, unordered }),
       send: ({ to, text }) => room.send(to, text),
       setState: ({ state }) => room.setState(state),
       remove: ({ member }) => room.remove(member),
+      whenComplete: () => room.whenComplete(),
       leave: () => room.leave(),
       status: () => ({
         members: room.members.map(({ id }) => id),
@@ -80,6 +83,8 @@ export const rooms: Driver = (port) => {
         readOnly: room.self.readOnly,
         connected: room.status === "joined",
         direct: room.fanout === "direct",
+        complete: room.complete,
+        host: room.host?.id,
         incompleteFor: room.incompleteFor,
       }),
       openLog: async (options) => {

@@ -30,6 +30,7 @@ export class FakePort implements Port {
   readonly state = { connected: true, opening: false, renewable: false, notifies: false };
   revoked = false;
   hasRules = false;
+  sendDatagrams?: NonNullable<Port["sendDatagrams"]>;
   link = { roundTrip: 0, movingUntil: -Infinity };
   readonly endpoints = new Map<string, Receiver | undefined>();
   readonly #record: (action: Action) => void;

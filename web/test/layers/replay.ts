@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { inspect } from "node:util";
 import { HyrouteError } from "../../src/base/errors.ts";
 import type { Layer } from "../../src/layers/port.ts";
+import type { Rooms } from "../../src/layers/rooms/room.ts";
+import { datagramTag, Reader } from "../../src/layers/rooms/wire.ts";
 import { closeLayers } from "../../src/layers/waiting.ts";
 import { type Action, FakePort, idle } from "./fake-port.ts";
 import { Bindings, build, type Fields } from "./patterns.ts";
@@ -53,6 +55,7 @@ class Replay {
     else if ("close" in step) void this.#call(step.close, () => this.#close());
     else if ("answer" in step) this.#named.get(step.answer)!.answer!(step);
     else if ("deliver" in step) this.#deliver(step);
+    else if ("datagram" in step) this.#deliverDatagram(step);
     else if ("change" in step) port.tell(step.change);
     else if ("renewable" in step) port.state.renewable = true;
     else if ("notifies" in step) port.state.notifies = step.notifies;
@@ -96,6 +99,19 @@ class Replay {
     if (control) this.#driven.layer.receive!(message, (taken) => reply(taken ? 200 : 500));
     else if (this.#port.endpoints.has(to)) this.#port.endpoints.get(to)?.(message, reply);
     else throw new Error(`${to} is not open`);
+  }
+
+  #deliverDatagram({ datagram: to, from, number, body }: Fields): void {
+    this.#port.sendDatagrams = (peer, datagrams) => {
+      for (const datagram of datagrams) {
+        const reader = new Reader(datagram);
+        reader.number();
+        this.#record({ fields: { datagram: peer }, value: reader.rest() });
+      }
+      return true;
+    };
+    const bytes = new Uint8Array(build([datagramTag(from, to, number), ...body]));
+    (this.#driven.layer as Rooms).receiveDatagram(from.split("/rooms/")[0], bytes);
   }
 
   #record(action: Action): void {

@@ -28,7 +28,10 @@ test("the program in docs/games.md", async (t) => {
   }
   const a = await enter("a");
   a.move([1, 2]);
-  a.grab("gold");
+  const grabs = setInterval(() => a.grab("gold"), 50); // a new node has no host yet
+  t.after(() => clearInterval(grabs));
+  await a.sees({ positions: { a: [1, 2] }, coins: { gold: "a" } });
+  clearInterval(grabs);
   const b = await enter("b");
   await b.sees({ positions: { a: [1, 2] }, coins: { gold: "a" } });
   await a.quit();

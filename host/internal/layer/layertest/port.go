@@ -9,6 +9,7 @@ import (
 
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/internal/pacing"
+	"github.com/hyroute/hyroute/runtime/frame"
 )
 
 // An action is something that the layer did.
@@ -27,6 +28,7 @@ type Port struct {
 	mu        sync.Mutex
 	node      layer.Node
 	hasRules  bool
+	datagrams bool
 	link      link
 	actions   []*action
 	rules     []Fields // the auto steps so far
@@ -269,5 +271,15 @@ func (e *endpoint) dispatch() {
 	}()
 }
 
-// SendDatagrams implements layer.Port. A trace has no direct connections.
-func (*Port) SendDatagrams(string, [][]byte) bool { return false }
+// SendDatagrams records datagrams without their tags, once the step "datagram" has shown a direct connection.
+func (p *Port) SendDatagrams(peer string, datagrams [][]byte) (sent bool) {
+	p.locked(func() { sent = p.datagrams })
+	if !sent {
+		return false
+	}
+	for _, datagram := range datagrams {
+		_, size := frame.Varint(datagram)
+		p.record(&action{fields: Fields{"datagram": peer}, body: datagram[size:]})
+	}
+	return true
+}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
+	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
 // A Call makes an application call of a trace, in a goroutine of its own. It must return when ctx ends.
@@ -108,6 +109,8 @@ func (r *replay) do(step Fields) error {
 		a.answer(step)
 	case step.has("deliver"):
 		return r.deliver(step)
+	case step.has("datagram"):
+		r.deliverDatagram(step)
 	case step.has("change"):
 		r.change(layer.Change(step.Text("change")))
 	case step.has("renewable"):
@@ -185,6 +188,14 @@ func (r *replay) deliver(step Fields) (err error) {
 		}
 	})
 	return err
+}
+
+func (r *replay) deliverDatagram(step Fields) {
+	r.port.locked(func() { r.port.datagrams = true })
+	tag := roomwire.DatagramTag(step.Text("from"), step.Text("datagram"), uint64(step.Int("number")))
+	runtime, _, _ := strings.Cut(step.Text("from"), "/rooms/")
+	receiver := r.layer.(interface{ ReceiveDatagram(string, []byte) })
+	receiver.ReceiveDatagram(runtime, build(append([]any{float64(tag)}, step.list("body")...)))
 }
 
 // check lets the layer run until it is idle, and compares what it did with the expectations.
