@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { after, before, test } from "node:test";
 import { RTCPeerConnection } from "werift";
 import { hyroute, Node } from "../../internal/testbed/launcher.mjs";
+import { until } from "../../internal/testbed/until.mjs";
 import { open } from "../../web/test/real/clients.mjs";
 
 let node;
@@ -44,4 +45,21 @@ test("werift connects to Go", { timeout: 60_000 }, async (t) => {
   t.after(() => echo.kill());
   const [line] = await once(echo.stdout.resume(), "data");
   await echoDirectly(t, JSON.parse(line).address);
+});
+
+test("both ends send unordered values on an unordered channel", { timeout: 60_000 }, async (t) => {
+  const channels = [];
+  class Watched extends RTCPeerConnection {
+    createDataChannel(label, init) {
+      const channel = super.createDataChannel(label, init);
+      if (label === "hyroute-datagrams") channels.push(channel);
+      return channel;
+    }
+  }
+  const join = async () => (await open(t, node.url, { ...options, RTCPeerConnection: Watched })).join("match");
+  const [sender, receiver] = [await join(), await join()];
+  const moves = setInterval(() => sender.broadcast(1, { latest: true, unordered: true }).catch(() => undefined), 30);
+  // The receiver opens its channel to confirm a datagram.
+  const isUsed = ({ ordered, messagesSent }) => !ordered && messagesSent > 0;
+  await until(receiver, "message", () => channels.filter(isUsed).length === 2).finally(() => clearInterval(moves));
 });

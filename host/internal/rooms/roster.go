@@ -279,18 +279,13 @@ func (r *Roster) remember(p *peer) {
 
 // complete removes the members that the node has not listed since its welcome.
 func (r *Roster) complete(e *roomwire.Event) {
-	if e.Missed {
+	missing := slices.DeleteFunc(slices.Clone(r.peers.all), func(p *peer) bool { return p.confirmed })
+	// The node may have ended with a message that only those have sent or seen.
+	unsure := len(missing) > 0 && r.term.offered && r.continuity.resumed && !e.Sure
+	if unsure || e.Missed {
 		r.announce(Event{Kind: Gap})
 	}
-	// The node may have ended with the last messages of a member that has left.
-	unsure := r.term.offered && r.continuity.resumed && !e.Sure && !e.Missed
-	for _, p := range slices.Clone(r.peers.all) {
-		if p.confirmed {
-			continue
-		}
-		if unsure && !p.readOnly {
-			r.announce(Event{Kind: Gap, Member: p.member()})
-		}
+	for _, p := range missing {
 		r.remove(p, roomwire.ReasonLost)
 	}
 	r.continuity.complete(e.Mark)

@@ -185,12 +185,13 @@ func (r *room) serveAPICall(q *call, reached chan<- bool) (answer result, err er
 		answer.HasSecret = slices.ContainsFunc(r.members, hasSecret)
 	case doBroadcast:
 		answer.Count = len(r.members)
-		if answer.Count > 0 {
-			err = r.postAPIBroadcast(q.Member, q.User, q.Body, reached)
-		} else if r.recovery.active() || r.partition.wait(r.name) > 0 {
-			err = errReturning
-		} else {
+		switch {
+		case answer.Count == 0 && !answer.Incomplete:
 			r.recovery.remember()
+		case answer.Count == 0 && r.partition.wait(r.name) > 0:
+			err = errReturning
+		default:
+			err = r.postAPIBroadcast(q.Member, q.User, q.Body, reached)
 		}
 	default:
 		err = errors.ErrUnsupported
@@ -209,6 +210,8 @@ func (r *room) postAPIBroadcast(id, user string, body []byte, reached chan<- boo
 		return err
 	}
 	r.recovery.start() // keeps the message for members that may still return
+	r.service.rooms[r.name] = r
+	defer r.deleteIfEmpty()
 	number := r.list.newMark(r)
 	batch := roomwire.Batch{Seq: 1, View: number, Body: body}
 	listing := roomwire.Event{

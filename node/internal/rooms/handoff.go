@@ -33,6 +33,7 @@ type roomHandoff struct {
 	Members    map[string]uint64 `json:"members"`             // numbers by ID, of members that can resume without a gap
 	Recovering bool              `json:"recovering,omitzero"` // unlisted members may return too
 	Closed     bool              `json:"closed,omitzero"`     // unlisted members have missed messages
+	Unproven   bool              `json:"unproven,omitzero"`   // witnesses may still refute the listed members
 	// Slack is how much longer than usual the member with the longest link needs to return.
 	Slack time.Duration `json:"slack,omitzero"`
 	// The member with the number Host may take itself for the host for HostLease.
@@ -188,6 +189,7 @@ func (r *room) handoff() roomHandoff {
 	h := roomHandoff{Members: map[string]uint64{}, Recovering: r.recovery.active()}
 	before, missed := r.partition.before.Rooms[r.name], slices.ContainsFunc(r.recovery.kept.entries, (*entry).isOrphan)
 	h.Closed = before.Closed || missed || r.recovery.over()
+	h.Unproven = !r.recovery.witnesses.allListed()
 	h.Host, h.HostLease = r.hosting.lease(r)
 	if !missed && (h.Recovering || len(r.partition.expected(r.name)) > 0) {
 		maps.Copy(h.Members, before.Members) // these have not yet returned from the previous move

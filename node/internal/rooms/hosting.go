@@ -56,11 +56,15 @@ func (h *hosting) awaitVacancyEnd(r *room) {
 	})
 }
 
-// takeOver makes a room that has moved wait for the lease of its former host, unless that stays the host.
+// takeOver makes a room wait for the lease of its host at the previous service, unless that is known to stay the host.
 func (h *hosting) takeOver(r *room) {
 	before := r.partition.before.Rooms[r.name]
 	if next := r.oldestWriter(); next == nil || next.number != before.Host {
 		h.vacantUntil = r.partition.began.Add(before.HostLease)
+	}
+	if r.partition.before.Wait > 0 {
+		longestLease := max(r.service.options.Grace, roomwire.MinTimeout)
+		h.vacantUntil = later(h.vacantUntil, r.partition.began.Add(longestLease))
 	}
 }
 

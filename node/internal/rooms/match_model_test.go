@@ -56,6 +56,7 @@ type gamer struct {
 	name           string
 	thaw           func()
 	present        bool
+	isCurrent      bool              // its coins are from the present host
 	room           *host.Room        // nil until it has joined
 	coins, decided map[string]string // decided has what all players saw, since this one's last gap
 }
@@ -82,6 +83,7 @@ func (g *gamer) send(e gameEvent) {
 func (g *gamer) apply(e gameEvent, player string, fromHost bool) {
 	if e.Coins != nil && fromHost {
 		g.coins = e.Coins
+		g.isCurrent = true
 	}
 	if e.Grab != "" {
 		g.decide(map[string]string{e.Grab: player})
@@ -114,7 +116,10 @@ func (g *gamer) handle(event host.RoomEvent) {
 		var value gameEvent
 		must(0, e.Decode(&value))
 		g.apply(value, nameOf(e.Member), e.FromHost)
-	case *host.HostChanged, *host.MemberJoined:
+	case *host.HostChanged:
+		g.isCurrent = false
+		g.decide(map[string]string{})
+	case *host.MemberJoined:
 		g.decide(map[string]string{})
 	case *host.RoomGap:
 		if e.Member.ID == "" {
@@ -253,7 +258,7 @@ func (m *match) noteDecisions(h *gamer) {
 		}
 	}
 	for coin, winner := range h.coins {
-		if !slices.ContainsFunc(present, func(g *gamer) bool { return g.coins[coin] != winner }) {
+		if !slices.ContainsFunc(present, func(g *gamer) bool { return !g.isCurrent || g.coins[coin] != winner }) {
 			m.decisions++
 			for _, g := range present {
 				g.decided[coin] = winner

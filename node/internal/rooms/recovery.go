@@ -90,7 +90,8 @@ func (c *recovery) admit(id string, q *roomwire.Request) bool {
 		return false
 	}
 	c.hear(q)
-	claim := claimOf(q, r.partition.before.Rooms[r.name].Members[id] != 0)
+	before := r.partition.before.Rooms[r.name]
+	claim := claimOf(q, before.Members[id] != 0 && !before.Unproven)
 	if !r.partition.mayResume(id, q) || !c.accepts(id, claim) {
 		return false
 	}
@@ -141,6 +142,9 @@ func (c *recovery) extend(claim claim) {
 	r := c.room
 	now := time.Now()
 	r.service.lastReturn = now
+	if !claim.listed {
+		r.service.lastUnknown = now
+	}
 	if now.Sub(c.started) < maxExtension {
 		c.end = now.Add(r.service.options.Grace + r.partition.before.Rooms[r.name].Slack)
 	}
@@ -205,7 +209,11 @@ func (c *recovery) finish() {
 func (c *recovery) reviewClaims() {
 	r := c.room
 	s := r.service
-	for _, claim := range c.witnesses.outliers(s.options.Cluster == nil, r.partition.began) {
+	var suspectBefore time.Time // with a record, lastRun.outlasts has decided
+	if s.lastRun.served.IsZero() {
+		suspectBefore = r.partition.began.Add(-s.options.Grace)
+	}
+	for _, claim := range c.witnesses.outliers(s.options.Cluster == nil, r.partition.began, suspectBefore) {
 		c.revoke(claim)
 	}
 	tolerance := s.options.Grace

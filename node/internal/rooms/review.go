@@ -58,7 +58,7 @@ func (s *Service) review() {
 func (s *Service) reviewReturns() {
 	for _, p := range s.partitions {
 		if p != nil && p.awaitsReturns() && time.Since(p.began) < maxExtension {
-			p.awaitReturns(later(s.lastReturn, s.graceStart(p.began)).Add(s.options.Grace))
+			p.awaitReturns(later(s.lastUnknown, s.graceStart(p.began)).Add(s.options.Grace))
 		}
 	}
 	if p := s.partitions[0]; s.options.Runs != nil && !s.stopping && p != nil {

@@ -113,7 +113,7 @@ func (r *room) remove(m *member, reason string) {
 		r.hosting.review(r) // first, so that the next host can act on the leave
 	}
 	var mark uint64
-	if reason != roomwire.ReasonLeft || m.sent.unsettled.Len() > 0 {
+	if reason != roomwire.ReasonLeft && !r.service.stopping || m.sent.unsettled.Len() > 0 {
 		mark = r.list.newMark(r)
 	}
 	r.announceLeave(m.number, reason, mark)
@@ -228,6 +228,9 @@ func (r *room) checkBudget(size int) error {
 	if err == nil {
 		memory.Release(budget.Messages, size)
 		return nil
+	}
+	if len(r.members) == 0 {
+		return err
 	}
 	slowest := slices.MaxFunc(r.members, func(a, b *member) int { return cmp.Compare(a.feed.lag(), b.feed.lag()) })
 	if slowest.feed.lag() > minEvictedLag {

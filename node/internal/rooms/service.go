@@ -76,20 +76,21 @@ type Service struct {
 	coordinator *coordinator // set only for the queue owner's well-known service in a cluster
 	needsTicket bool         // a join needs a ticket from the queue owner
 
-	mu         sync.Mutex // guards the following, all rooms, members and entries, and part of the feeder
-	closed     bool
-	stopping   bool // Flush was called
-	lastRun    lastRun
-	partitions [Partitions]*partition // nil for a partition that is served elsewhere
-	rooms      map[string]*room
-	members    map[string]*member   // by ID
-	byRuntime  map[string][]*member // by runtime URL
-	charged    sessioncost.Subscribers
-	removals   removals
-	recovered  recentSet // the empty rooms that have gone on without their former members
-	lost       recentSet // the members that were removed without leaving, by recovery.key
-	outages    lag.Watch // marked by each review at which the service can be reached
-	lastReturn time.Time // when a member last resumed in any room
+	mu          sync.Mutex // guards the following, all rooms, members and entries, and part of the feeder
+	closed      bool
+	stopping    bool // Flush was called
+	lastRun     lastRun
+	partitions  [Partitions]*partition // nil for a partition that is served elsewhere
+	rooms       map[string]*room
+	members     map[string]*member   // by ID
+	byRuntime   map[string][]*member // by runtime URL
+	charged     sessioncost.Subscribers
+	removals    removals
+	recovered   recentSet // the empty rooms that have gone on without their former members
+	lost        recentSet // the members that were removed without leaving, by recovery.key
+	outages     lag.Watch // marked by each review at which the service can be reached
+	lastReturn  time.Time // when a member last resumed in any room
+	lastUnknown time.Time // the same, for those that no handoff has announced
 }
 
 // Start serves rooms on the node's own runtime until Close is called or the runtime ends.

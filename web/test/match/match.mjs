@@ -39,7 +39,7 @@ export class Match {
     const listed = hosts[0].room.members.filter(({ readOnly }) => !readOnly);
     const present = listed.map(({ id }) => all.find(({ room }) => room.self.id === id));
     for (const [coin, winner] of Object.entries(hosts[0].coins)) {
-      if (!present.every((player) => player?.coins[coin] === winner)) continue;
+      if (!present.every((player) => player?.isCurrent && player.coins[coin] === winner)) continue;
       if (!hosts[0].decided.has(coin)) this.decisions++;
       for (const player of present) player.decided.set(coin, winner);
     }
@@ -63,6 +63,8 @@ export class Match {
       const more = { directLimit: direct ? 16 : 0, deadline: 120_000 };
       member.room = await this.#runtimes[link].join(this.#name, { ...options, ...more });
       member.room.on("gap", (gap) => gap.member ?? member.decided.clear());
+      // What a former host has decided alone may equal a later decision, which it has yet to see.
+      member.room.on("host", () => Object.assign(member, { isCurrent: false }));
       member.room.on("change", () => this.check());
       return member.room;
     };
@@ -74,6 +76,7 @@ export class Match {
   }
 
   #show(link, member, coins) {
+    member.isCurrent ||= coins !== member.coins;
     member.coins = coins;
     for (const [coin, winner] of member.decided)
       if (coins[coin] !== winner)

@@ -28,10 +28,11 @@ async function storiesAt(site, number) {
     const release = link % 3 === 0 && releases[(number + link / 3) % releases.length];
     listeners.push(release ? await site.connect(link, release) : players[link]);
   }
+  const audiences = [{ runtimes: players }, { runtimes: listeners, mixed: releases.length > 0 }];
   const storyOf = (seed) => ({
     seed,
     match: new Match(seed, players, (text) => fail(seed, text)),
-    audience: new Audience(seed, site, listeners, (text) => fail(seed, text)),
+    audience: new Audience(seed, site, audiences[seed % 2], (text) => fail(seed, text)),
   });
   return all.filter((seed) => siteOf(seed) === number).map(storyOf);
 }

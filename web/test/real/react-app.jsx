@@ -33,6 +33,11 @@ function Restless({ url, name, padding = "" }) {
   return <p>{`${status} ${members.length}`}</p>;
 }
 
+function Hosted({ url, name }) {
+  const { complete, host } = useRoom(useRuntime(url).runtime, name, { state: "page" });
+  return <p>{`complete=${complete} host=${host?.state}`}</p>;
+}
+
 function Editor({ url, name, options }) {
   const { runtime } = useRuntime(url, options);
   const { doc, provider, status, synced, hasUnsyncedChanges } = useYjs(runtime, name);
@@ -114,6 +119,6 @@ globalThis.reactVersion = version;
 globalThis.seen = seen;
 globalThis.renders = 0;
 globalThis.render = (component, { key, ...props } = {}) => {
-  const Component = { Probe, Restless, Editor, StoredEditor, LateEditor, SwitchingEditor, Examples }[component];
+  const Component = { Probe, Restless, Hosted, Editor, StoredEditor, LateEditor, SwitchingEditor, Examples }[component];
   flushSync(() => root.render(<StrictMode>{Component && <Component key={key} {...props} />}</StrictMode>));
 };

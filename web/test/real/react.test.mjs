@@ -338,3 +338,17 @@ test("the examples in docs/react.md and docs/yjs.md", async (t) => {
   await a.setInputFiles("[type=file]", { name: "note.txt", mimeType: "text/plain", buffer: Buffer.from("contents") });
   await Promise.all([b.shows("note.txt: contents"), a.shows("sent")]);
 });
+
+test("useRoom follows whether the list is complete, and the host", async (t) => {
+  const own = await startNode(await freePort());
+  t.after(() => own.stop());
+  const first = await open(t, own.url);
+  await first.join("match", { state: "first" });
+  const page = await app(t);
+  await page.render("Hosted", { url: own.url, name: "match" });
+  await page.shows("complete=true host=first");
+  await first.close();
+  await page.shows("complete=true host=page");
+  await own.stop();
+  await page.shows("complete=false host=undefined");
+});

@@ -1,8 +1,9 @@
 // Tables whose keys come and go, in situations that the endurance test (e2e/soak/endurance) does not reach.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { maxEarlySlots } from "../../src/layers/rooms/early-copies.ts";
 import type { EventQueue } from "../../src/layers/rooms/event-queue.ts";
-import { maxEarlySlots, Roster } from "../../src/layers/rooms/roster.ts";
+import { Roster } from "../../src/layers/rooms/roster.ts";
 import { Cursor } from "../../src/layers/rooms/stored/cursor.ts";
 import { type CarrierOptions, Carriers, type FirstStub } from "../../src/transport/carriers.ts";
 import { PeerTable } from "../../src/transport/encryption/peer-table.ts";
@@ -12,7 +13,7 @@ test("early copies go on after gaps have swallowed any number of keys", () => {
   const events: Partial<EventQueue> = { push: () => undefined, pushBatch: (_, { seq }) => delivered.push(seq) };
   const self = { id: "a", address: "a", runtime: "a", user: undefined, state: undefined, readOnly: false };
   const roster = new Roster(self, events as EventQueue, undefined, assert.fail);
-  roster.welcome(1, undefined);
+  roster.welcome({ type: "welcome", number: 1 });
   roster.update({ type: "member", number: 2, id: "b", address: "b" });
   const sender = roster.peers.get(2);
   for (let seq = 1; seq <= 2 * maxEarlySlots; seq++) {

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { Registration } from "../../src/layers/rooms/registration.ts";
+import { Roster } from "../../src/layers/rooms/roster.ts";
 
 async function joined(t) {
   t.mock.timers.enable({ apis: ["setTimeout", "Date"] });
@@ -24,7 +25,7 @@ async function joined(t) {
   };
   const self = { id: "runtime://example.test/a/rooms/1", address: "hyperty://a", runtime: "runtime://a" };
   const hooks = { changed: () => undefined, refused: assert.fail };
-  const registration = new Registration(port, "room", { self, number: 1, peers: new Map() }, true, hooks);
+  const registration = new Registration(port, "room", new Roster(self), true, hooks);
   await setImmediate();
   async function pass(seconds, eachSecond) {
     for (let i = 0; i < seconds; i++) {

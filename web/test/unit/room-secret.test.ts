@@ -57,7 +57,7 @@ test("a member that was forgotten cannot be replayed", () => {
     if (view) roster.receive(roster.peers.get(number), { ...batch, body: sealer.batch(batch) }, "relay");
     roster.remove(roster.peers.get(number), "left");
   };
-  roster.welcome(1, undefined);
+  roster.welcome({ type: "welcome", number: 1 });
   visit(v.sender, 2, 2);
   for (let i = 0; i < 4096; i++) visit(`other ${i}`, 3 + i);
   visit(v.sender, 5000, 2);

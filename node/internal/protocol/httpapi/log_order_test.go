@@ -23,7 +23,7 @@ func TestNumberedAppendsAndReadsWait(t *testing.T) {
 		for range 2 {
 			(<-results).is(200, `"id"`).after(40 * time.Second)
 		}
-		s.call("POST logs/a?writer=w&number=1", "one").is(200, `-1"`)
+		first := decode[struct{ ID string }](s.call("POST logs/a?writer=w&number=1", "one").is(200, `-1"`))
 		s.call("POST logs/a?writer=w&number=2", "two").is(200, `-2"`)
 		for _, number := range []string{"1", "2"} {
 			s.call("POST logs/a?writer=w&number="+number, "another").is(422, "number-reused", "number "+number)
@@ -35,7 +35,7 @@ func TestNumberedAppendsAndReadsWait(t *testing.T) {
 			text += item.Text
 		}
 		equal(t, text, "onetwothree")
-		s.call("DELETE log-entries/a?id="+items[0].ID, "").is(200)
+		s.call("DELETE log-entries/a?id="+first.ID, "").is(200)
 		s.call("POST logs/a?writer=w&number=1", "erased, so nothing differs").is(200)
 
 		for _, query := range []string{"writer=w", "number=1", "writer=&number=1", "writer=w&number=0"} {

@@ -1,7 +1,7 @@
 import { type Batch, slotOf } from "./wire.ts";
 
-// Bounds what is remembered of one sender's copies. Beyond it, values take the reliable route.
-const maxSlots = 1024;
+/** Bounds what is remembered of one sender's copies. Beyond it, values take the reliable route. */
+export const maxEarlySlots = 1024;
 
 /** The unordered values of one sender that have overtaken its reliable route. */
 export class EarlyCopies {
@@ -13,7 +13,7 @@ export class EarlyCopies {
   readonly #newest = new Map<string, number>();
 
   get full(): boolean {
-    return this.#newest.size >= maxSlots;
+    return this.#newest.size >= maxEarlySlots;
   }
 
   isNew(batch: Batch): boolean {

@@ -173,14 +173,11 @@ export class Roster {
 
   /** The node's list is complete. */
   complete(event: CompleteEvent): void {
-    if (event.missed) this.#events.push("gap", { member: undefined });
-    // The node may have ended with the last messages of a member that has left.
-    const unsure = this.term.offered && this.continuity.resumed && !event.sure && !event.missed;
-    for (const peer of this.peers.values()) {
-      if (peer.confirmed) continue;
-      if (unsure && !peer.member.readOnly) this.#events.push("gap", { member: peer.member });
-      this.remove(peer, "lost");
-    }
+    const missing = [...this.peers.values()].filter(({ confirmed }) => !confirmed);
+    // The node may have ended with a message that only those have sent or seen.
+    const unsure = missing.length > 0 && this.term.offered && this.continuity.resumed && !event.sure;
+    if (unsure || event.missed) this.#events.push("gap", { member: undefined });
+    for (const peer of missing) this.remove(peer, "lost");
     this.continuity.complete(event.mark);
     this.appoint(event);
   }
