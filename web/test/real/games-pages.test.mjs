@@ -32,9 +32,13 @@ test("values take an unreliable channel, and the last one arrives although that 
     const { send } = RTCDataChannel.prototype;
     let receipts = 0;
     const count = () => receipts++;
+    const { createDataChannel } = RTCPeerConnection.prototype;
+    RTCPeerConnection.prototype.createDataChannel = function (...args) {
+      this.addEventListener("datachannel", ({ channel }) => channel.addEventListener("message", count));
+      return createDataChannel.apply(this, args);
+    };
     RTCDataChannel.prototype.send = function (data) {
       const unreliable = !this.ordered && this.maxRetransmits === 0;
-      if (unreliable) this.addEventListener("message", count);
       if (!unreliable || receipts < 2) send.call(this, data);
     };
     for (let value = 1; ; value++) {
