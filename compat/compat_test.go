@@ -38,11 +38,16 @@ const (
 
 func start(t *testing.T) {
 	t.Helper()
+	startAlone(t)
+	t.Parallel()
+}
+
+func startAlone(t *testing.T) {
+	t.Helper()
 	tier.Integration(t)
 	if len(releases) == 0 {
 		t.Skip("run with `make compat`")
 	}
-	t.Parallel()
 }
 
 // releaseTest checks this checkout against one release.

@@ -86,7 +86,7 @@ func TestDocuments(t *testing.T) {
 
 // TestMatch is the short form of the model of a match, beside which members of all releases get HTTP broadcasts.
 func TestMatch(t *testing.T) {
-	start(t)
+	startAlone(t) // players with a timeout cannot even join while they get no processor time
 	args := []string{"web/test/match/run.mjs"}
 	for _, release := range releases[1:] {
 		args = append(args, release.Name+"="+release.Root)

@@ -21,7 +21,7 @@ type key struct {
 	urgent  bool // that packet is due even without records
 }
 
-// create makes a new key. The feed gets a new number as well, so that no packet or report is matched with the wrong key.
+// create makes a new key. The feed gets a new number too, so that no packet or report is matched with the wrong key.
 func (k *key) create(f *Feed) {
 	k.delete(f)
 	encrypted := k.mode == feedwire.Encrypted

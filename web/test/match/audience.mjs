@@ -1,4 +1,4 @@
-/** Members, also of releases, that get each confirmed HTTP broadcast or a gap. A grab in a trace is a broadcast here. */
+/** Members, also of releases, that get each confirmed HTTP broadcast or a gap. A trace's grab is a broadcast. */
 export class Audience {
   confirmed = 0;
   #members = new Map();
@@ -19,7 +19,7 @@ export class Audience {
   }
 
   apply({ do: action, link }) {
-    if (action === "enter") this.#enter(link).catch((error) => this.#fail(error.stack));
+    if (action === "enter") this.#enter(link).catch((error) => this.#fail(error.message));
     else if (action === "grab" && this.#pending < 2) void this.#broadcast();
   }
 

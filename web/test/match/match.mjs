@@ -71,7 +71,7 @@ export class Match {
     const play = program(() => ({ join, close: () => member.room.leave() }));
     member.entered = play(`p${link}`, ({ coins }) => this.#show(link, member, coins))
       .then((game) => Object.assign(member, { game }))
-      .catch((error) => this.#fail(error.stack));
+      .catch((error) => this.#fail(error.message));
     this.#members.set(link, member);
   }
 
