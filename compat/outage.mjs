@@ -2,9 +2,11 @@
 // Usage: node compat/outage.mjs URL SECONDS ROOT...
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { createConnection, createServer } from "node:net";
 import { pipeline } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
+import WebSocket from "../web/node_modules/ws/wrapper.mjs";
 
 const [url, seconds, ...roots] = process.argv.slice(2);
 const numbers = [...Array(Number(seconds) + 1).keys()];
@@ -26,7 +28,8 @@ await once(proxy.listen(0, "127.0.0.1"), "listening");
 
 async function open(root, address) {
   const { connect } = await import(`${root}/web/dist/hyroute.js`);
-  return connect(address);
+  const module = await WebAssembly.compile(readFileSync(`${root}/web/dist/hyroute.wasm`));
+  return connect(address, { module, WebSocket, direct: false });
 }
 
 const complete = [];

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -17,10 +18,10 @@ type Losses struct {
 	watcher  atomic.Pointer[func()]
 	scope    atomic.Pointer[Scope] // the latest that history has seen; nil unless permissions are followed
 
-	mu      sync.Mutex // may be taken while any lock of the broker is held
-	history scopeHistory
-	untold  bool               // the subscriber has not confirmed the latest loss
-	store   func(state []byte) // rewrites the queue's entry; nil unless losses are stored
+	mu      sync.Mutex          // may be taken while any lock of the broker is held
+	history *scopeHistory       // nil until it is needed. Pointers keep Losses comparable.
+	untold  bool                // the subscriber has not confirmed the latest loss
+	store   *func(state []byte) // rewrites the queue's entry; nil unless losses are stored
 }
 
 // toldProtocol is the protocol whose subscribers can be told of losses.
@@ -96,8 +97,8 @@ func FollowScope(subscription Queue) {
 
 func (l *Losses) follow(binding *activeBinding) {
 	l.mu.Lock()
-	if l.history.filter != binding.Filter {
-		l.history = scopeHistory{filter: binding.Filter}
+	if l.history == nil || l.history.filter != binding.Filter {
+		l.history = &scopeHistory{filter: binding.Filter}
 		l.scope.Store(nil)
 	}
 	l.scope.CompareAndSwap(nil, binding.scope())
@@ -139,22 +140,25 @@ func (l *Losses) attach(q *queue) {
 		return
 	}
 	fixed := encodeQueue(q)
-	l.store = func(state []byte) {
+	store := func(state []byte) {
 		q.resources.admission.Accepted().Set(q.entry, journal.Queue, slices.Concat(fixed, state))
 	}
+	l.store = &store
 }
 
 func (l *Losses) save() {
 	if l.store == nil {
 		return
 	}
-	e := journal.Encoder{}.Flags(l.untold).Strings(l.history.filter)
-	l.store(e.Uint(uint64(len(l.history.withdrawn))).Strings(l.history.withdrawn...))
+	h := cmp.Or(l.history, new(scopeHistory))
+	e := journal.Encoder{}.Flags(l.untold).Strings(h.filter)
+	(*l.store)(e.Uint(uint64(len(h.withdrawn))).Strings(h.withdrawn...))
 }
 
 // restore reads what save has written, if anything.
 func (l *Losses) restore(d *journal.Decoder) {
 	if d.More() {
+		l.history = new(scopeHistory)
 		d.Flags(&l.untold)
 		d.Strings(&l.history.filter)
 		l.history.withdrawn = make([]string, d.Count())
