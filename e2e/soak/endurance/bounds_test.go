@@ -50,6 +50,7 @@ var shortRetention = []bound{
 	{"node", `&l.KeepEntry, `, fewSeconds},
 	{"node/internal/registry", `\treturn e.Ends\(\).Add\(`, "r.KeepEntry - e.Expires"},
 	{"node/internal/rooms/roomlog", ` ScrubDelay: `, fewSeconds},
+	constant("node/native", "defaultSubscriptionExpiry", "8 * time.Second"),
 	constant("node/server", "sweepInterval", fewSeconds),
 	constant("node/internal/cluster", "tombstoneLifetime", "8 * time.Second"),
 	constant("node/internal/fanout", "cipherLifetime", fewSeconds),
