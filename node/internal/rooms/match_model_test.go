@@ -102,7 +102,11 @@ func (g *gamer) play(ctx context.Context, direct bool) {
 	if direct {
 		o.DirectLimit = new(16)
 	}
-	room := must(g.Join(m.ctx, roomName, o))
+	room, err := g.Join(ctx, roomName, o)
+	if err != nil && ctx.Err() != nil { // it has quit first
+		return
+	}
+	must(room, err)
 	defer room.Leave(m.ctx)
 	m.locked(func() { g.room = room })
 	for event := range room.Events(ctx) {
