@@ -24,7 +24,7 @@ func SetAbsent(subscription Queue, absent bool) bool {
 		return false
 	}
 	q.tables.mu.RLock()
-	bindings := q.bindings.cost
+	bindings := q.bindings.memory()
 	q.tables.mu.RUnlock()
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -77,6 +77,7 @@ func (qb *queueBindings) find(filter string) *activeBinding      { return qb.byF
 func (qb *queueBindings) all() iter.Seq2[string, *activeBinding] { return maps.All(qb.byFilter) }
 func (qb *queueBindings) filters() []string                      { return slices.Collect(maps.Keys(qb.byFilter)) }
 func (qb *queueBindings) count() int                             { return len(qb.byFilter) }
+func (qb *queueBindings) memory() int                            { return qb.cost }
 
 // bind adds or replaces a binding. With force, no limit refuses the binding. bind takes the broker's lock.
 func (q *queue) bind(binding Binding, force bool) error {

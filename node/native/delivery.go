@@ -22,7 +22,7 @@ func (s *sessionSender) tooLargeReason(d *broker.Delivery) string {
 		return ""
 	}
 	t := transmission{number: s.number + 1}
-	if s.recalls && d.Message.Group != "" {
+	if s.cons.recalls && d.Message.Group != "" {
 		t.follows = s.number // an upper bound, which is enough for the size
 	}
 	return sizeProblem(len(s.head(t, d)) + len(d.Message.Body))
@@ -44,33 +44,33 @@ type transmission struct {
 // transmit hands a delivery to the runtime. It returns false if the runtime or the memory budget has no room for the
 // delivery. mu is held.
 func (s *sessionSender) transmit(t transmission, d *broker.Delivery) bool {
-	service := s.service
+	service := s.cons.service
 	body := d.Message.Body
 	if _, tracks := service.Runtime.(TrackingRuntime); !tracks {
 		d.Seen()
 		s.postWhenStored(append(s.head(t, d), body...), false, s.Ended)
 		return true
 	}
-	if s.pull != nil && s.transit.memory.Load() > pullTransit {
+	if s.pull != nil && s.cons.transit.memory.Load() > pullTransit {
 		return false
 	}
 	size := nativewire.Size(d.Message)
-	reserved := s.transit.reserveMemory(size)
+	reserved := s.cons.transit.reserveMemory(size)
 	if !reserved {
 		return false
 	}
 	head := s.head(t, d)
 	encoded := len(head) + len(body)
-	reserved = s.transit.reserveLane(encoded)
+	reserved = s.cons.transit.reserveLane(encoded)
 	if !reserved {
-		s.transit.releaseMemory(size)
+		s.cons.transit.releaseMemory(size)
 		return false
 	}
 	d.Seen()
 	s.outage.inFlight++
 	s.postWhenStored(append(head, body...), s.mayBeLazy(d), func(err error) {
-		s.transit.releaseMemory(size)
-		s.transit.releaseLane(encoded)
+		s.cons.transit.releaseMemory(size)
+		s.cons.transit.releaseLane(encoded)
 		service.tasks.Add(outcomeQueue, 0, func() { s.transmitted(t, err) })
 	})
 	return true
@@ -93,7 +93,7 @@ func (s *sessionSender) transmitted(t transmission, err error) {
 // postWhenStored posts a delivery. A durable node first waits until it has stored the message and the fact of its
 // delivery.
 func (s *sessionSender) postWhenStored(value []byte, lazy bool, done func(error)) {
-	j := broker.JournalOf(s.service.Broker)
+	j := broker.JournalOf(s.cons.service.Broker)
 	if j == nil {
 		s.post(value, lazy, done)
 		return
@@ -108,13 +108,13 @@ func (s *sessionSender) postWhenStored(value []byte, lazy bool, done func(error)
 }
 
 func (s *sessionSender) post(value []byte, lazy bool, done func(error)) {
-	switch runtime := s.service.Runtime.(type) {
+	switch runtime := s.cons.service.Runtime.(type) {
 	case nodeRuntime:
-		runtime.Deliver(s.address, s.lane, value, lazy, done)
+		runtime.Deliver(s.cons.address, s.cons.lane, value, lazy, done)
 	case TrackingRuntime:
-		runtime.SendTracked(s.to, s.lane, value, done)
+		runtime.SendTracked(s.cons.to, s.cons.lane, value, done)
 	default:
-		runtime.Send(s.to, s.lane, value, done)
+		runtime.Send(s.cons.to, s.cons.lane, value, done)
 	}
 }
 
@@ -126,7 +126,7 @@ func (s *sessionSender) head(t transmission, d *broker.Delivery) []byte {
 		p.Transit = nativewire.Transit(m, d.Attempt)
 	}
 	head, err := json.Marshal(message.DestinationDelivery{
-		Delivery: t.number, Epoch: s.epoch, From: m.To.String(), User: m.User, Redelivered: d.Again || t.repeat,
+		Delivery: t.number, Epoch: s.cons.epoch, From: m.To.String(), User: m.User, Redelivered: d.Again || t.repeat,
 		Properties: p, Follows: t.follows, Receipt: s.receipts != noReceipts, LeaseEnd: s.leaseEnd(),
 	})
 	if err != nil {

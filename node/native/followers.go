@@ -13,7 +13,7 @@ import (
 
 // follows returns the number of the delivery that the next one in a message's group must follow, or 0. mu is held.
 func (s *sessionSender) follows(m *broker.Message) uint64 {
-	if !s.recalls {
+	if !s.cons.recalls {
 		return 0
 	}
 	return s.sent.last(m)
@@ -25,10 +25,10 @@ func (s *sessionSender) takeFollowers(failed uint64) (followers []*broker.Delive
 	s.mu.Lock()
 	d := s.sentDelivery(failed)
 	s.mu.Unlock()
-	if d == nil || d.Message.Group == "" || !s.recalls {
+	if d == nil || d.Message.Group == "" || !s.cons.recalls {
 		return nil
 	}
-	revoked := broker.Revoke(s.source, math.MaxInt)
+	revoked := broker.Revoke(s.cons.source, math.MaxInt)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.credit -= revoked

@@ -17,11 +17,11 @@ func (l *lease) startHolding() { l.holdingSince = time.Now() }
 // leaseEnd returns message.DestinationDelivery.LeaseEnd, which spares a client that was idle a renewal before it runs
 // the handler. It is 0 if the consumer needs no lease, or may soon lose it. mu is held.
 func (s *sessionSender) leaseEnd() int64 {
-	if !s.passive || !s.shared && !s.durable {
+	if !s.cons.passive || !s.cons.shared && !s.cons.durable {
 		return 0
 	}
-	end := s.lease.age() + absenceGrace // read first: the grace period begins after away is set
-	if s.client.away.Load() || s.shared && time.Since(s.lease.holdingSince) > maxSilence/2 {
+	end := s.cons.lease.age() + absenceGrace // read first: the grace period begins after away is set
+	if s.cons.client.away.Load() || s.cons.shared && time.Since(s.cons.lease.holdingSince) > maxSilence/2 {
 		return 0
 	}
 	return end.Milliseconds()
@@ -30,7 +30,7 @@ func (s *sessionSender) leaseEnd() int64 {
 // silenceLeft returns how much longer the consumer of a shared queue lasts, if its client has been silent for
 // maxSilence. A passive client owes requests only while it holds messages.
 func (s *sessionSender) silenceLeft() time.Duration {
-	if !s.passive {
+	if !s.cons.passive {
 		return 0
 	}
 	s.mu.Lock()
@@ -38,5 +38,5 @@ func (s *sessionSender) silenceLeft() time.Duration {
 	if len(s.pending) == 0 {
 		return maxSilence
 	}
-	return maxSilence - time.Since(s.lease.holdingSince)
+	return maxSilence - time.Since(s.cons.lease.holdingSince)
 }

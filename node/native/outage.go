@@ -18,9 +18,9 @@ type outage struct {
 }
 
 func (s *sessionSender) beginOutage() {
-	s.settling.Lock()
-	defer s.settling.Unlock()
-	revoked := broker.Revoke(s.source, math.MaxInt) // Suspend would drop messages of QoS 0
+	s.cons.settling.Lock()
+	defer s.cons.settling.Unlock()
+	revoked := broker.Revoke(s.cons.source, math.MaxInt) // Suspend would drop messages of QoS 0
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.credit -= revoked

@@ -46,7 +46,7 @@ func (r *request) flow() (answer message.DestinationAnswer, err error) {
 func (p *pull) apply(f *message.Flow) {
 	s := p.sender
 	p.silence.reset(pullTimeout)
-	broker.Revoke(s.source, math.MaxInt) // so that returned messages are redelivered in queue order
+	broker.Revoke(s.cons.source, math.MaxInt) // so that returned messages are redelivered in queue order
 	s.mu.Lock()
 	for _, n := range f.Decline {
 		if d := s.pending[n]; d != nil {
@@ -71,7 +71,7 @@ func (p *pull) apply(f *message.Flow) {
 	p.settle(f.Release, func(d *broker.Delivery) { d.Return(false) })
 	p.grant()
 	if f.Drain {
-		broker.Drain(s.source)
+		broker.Drain(s.cons.source)
 		p.through = p.last()
 	}
 }
@@ -97,13 +97,13 @@ func (p *pull) close(released []uint64) {
 		}
 	}
 	s.mu.Unlock()
-	s.client.drop(s.consumer)
+	s.cons.client.drop(s.cons)
 }
 
 // grant gives the broker credit for the deliveries up to number p.through. The consumer must have no credit left.
 func (p *pull) grant() {
 	if last := p.last(); p.through > last {
-		p.sender.source.Grant(int(min(p.through-last, maxWindow)))
+		p.sender.cons.source.Grant(int(min(p.through-last, maxWindow)))
 	}
 }
 

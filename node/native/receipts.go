@@ -28,15 +28,15 @@ func receiptModeFor(s broker.Settings) receiptMode {
 
 // mayBeLazy reports whether no other message will wait for the receipt of a delivery. mu is held.
 func (s *sessionSender) mayBeLazy(d *broker.Delivery) bool {
-	few := len(s.pending) <= min(s.window/4, maxLazyMessages)
+	few := len(s.pending) <= min(s.cons.window/4, maxLazyMessages)
 	small := s.sent.bytes+len(d.Message.Body) <= maxLazyBytes
-	return s.receipts == lazyReceipts && few && small && !d.Again && !s.service.Budget.Above(50)
+	return s.receipts == lazyReceipts && few && small && !d.Again && !s.cons.service.Budget.Above(50)
 }
 
 // acceptByReceipt accepts a delivery, unless the client has returned it.
 func (s *sessionSender) acceptByReceipt(number uint64) {
-	s.settling.Lock()
-	defer s.settling.Unlock()
+	s.cons.settling.Lock()
+	defer s.cons.settling.Unlock()
 	d := s.take(number)
 	if d != nil {
 		d.Accept()
@@ -51,7 +51,7 @@ func (s *sessionSender) assumeReceipts() {
 		return
 	}
 	var sent []*broker.Delivery
-	s.source.Suspend()
+	s.cons.source.Suspend()
 	s.mu.Lock()
 	for n := range s.pending {
 		if d := s.sentDelivery(n); d != nil {

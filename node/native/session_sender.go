@@ -12,7 +12,7 @@ import (
 // A sessionSender sends each delivery to the client as a message. The client settles it with a later request, or with
 // the receipt for that message.
 type sessionSender struct {
-	*consumer
+	cons     *consumer
 	receipts receiptMode
 	pull     *pull // replaces window for another node's consumer
 
@@ -29,7 +29,7 @@ type sessionSender struct {
 
 func newSessionSender(cons *consumer) *sessionSender {
 	// Numbering starts at random, so that a late acknowledgement for an earlier consumer matches nothing.
-	return &sessionSender{consumer: cons, number: cons.epoch, pending: map[uint64]*broker.Delivery{}}
+	return &sessionSender{cons: cons, number: cons.epoch, pending: map[uint64]*broker.Delivery{}}
 }
 
 // maxUnsettledBytes limits the unsettled bytes of a consumer, unless they are a single message, because a session's
@@ -44,9 +44,9 @@ const stallRetry = 250 * time.Millisecond
 func (s *sessionSender) grant() {
 	s.mu.Lock()
 	s.granting = false
-	room := s.window - len(s.pending)
+	room := s.cons.window - len(s.pending)
 	if len(s.unsent) == 0 {
-		room = s.sent.room(s.window, len(s.pending))
+		room = s.sent.room(s.cons.window, len(s.pending))
 	}
 	if s.outage.holds {
 		room = 0
@@ -54,8 +54,8 @@ func (s *sessionSender) grant() {
 	more := max(room-s.credit, 0)
 	s.credit += more
 	s.mu.Unlock()
-	if more > 0 && s.pull == nil && !s.closing.Load() {
-		s.source.Grant(more)
+	if more > 0 && s.pull == nil && !s.cons.closing.Load() {
+		s.cons.source.Grant(more)
 	}
 }
 
@@ -63,7 +63,7 @@ func (s *sessionSender) grant() {
 func (s *sessionSender) grantLater() {
 	if !s.granting {
 		s.granting = true
-		s.service.schedule(s.client.runtime, s.grant)
+		s.cons.service.schedule(s.cons.client.runtime, s.grant)
 	}
 }
 
@@ -79,17 +79,20 @@ func (s *sessionSender) stop() {
 	s.unsent = nil
 }
 
+// Ended implements broker.Receiver.
+func (s *sessionSender) Ended(cause error) { s.cons.Ended(cause) }
+
 // Deliver implements broker.Receiver.
 func (s *sessionSender) Deliver(d *broker.Delivery) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.credit--
 	if reason := s.tooLargeReason(d); reason != "" {
-		s.service.schedule(s.client.runtime, func() { s.skipTooLarge(d, reason) })
+		s.cons.service.schedule(s.cons.client.runtime, func() { s.skipTooLarge(d, reason) })
 		return
 	}
-	if len(s.pending) == 0 && s.shared {
-		s.lease.startHolding()
+	if len(s.pending) == 0 && s.cons.shared {
+		s.cons.lease.startHolding()
 	}
 	s.number++
 	s.pending[s.number] = d
@@ -106,7 +109,7 @@ func (s *sessionSender) skipTooLarge(d *broker.Delivery, reason string) {
 		s.grant()
 		return
 	}
-	broker.Revoke(s.source, math.MaxInt) // a flow may have renewed the credit meanwhile
+	broker.Revoke(s.cons.source, math.MaxInt) // a flow may have renewed the credit meanwhile
 	s.pull.grant()
 }
 
@@ -132,7 +135,7 @@ func (s *sessionSender) send() {
 		s.sent.setLast(d.Message, n)
 		s.unsent = s.unsent[1:]
 	}
-	if s.sent.hasIdleHandler() && len(s.pending) > s.sent.runnable && s.credit <= s.window/2 {
+	if s.sent.hasIdleHandler() && len(s.pending) > s.sent.runnable && s.credit <= s.cons.window/2 {
 		s.grantLater() // for the messages that wait behind others of their group
 	}
 }
@@ -178,8 +181,8 @@ func (s *sessionSender) take(n uint64) *broker.Delivery {
 
 // settle implements sender.
 func (s *sessionSender) settle(n uint64, handled bool, reason string) {
-	s.settling.Lock()
-	defer s.settling.Unlock()
+	s.cons.settling.Lock()
+	defer s.cons.settling.Unlock()
 	var followers []*broker.Delivery
 	if !handled {
 		followers = s.takeFollowers(n)
@@ -197,8 +200,8 @@ func (s *sessionSender) settle(n uint64, handled bool, reason string) {
 			follower.Return(false)
 		}
 	}
-	if s.closing.Load() {
-		s.client.drop(s.consumer)
+	if s.cons.closing.Load() {
+		s.cons.client.drop(s.cons)
 	} else {
 		s.grant()
 	}
@@ -206,22 +209,22 @@ func (s *sessionSender) settle(n uint64, handled bool, reason string) {
 
 // pause implements sender. The messages of a shared queue go to other consumers meanwhile.
 func (s *sessionSender) pause() {
-	if s.shared {
-		s.source.Suspend()
-	} else if s.plain {
+	if s.cons.shared {
+		s.cons.source.Suspend()
+	} else if s.cons.plain {
 		s.beginOutage()
 	}
 }
 
 // resume implements sender.
 func (s *sessionSender) resume(parked bool) {
-	if s.plain {
+	if s.cons.plain {
 		s.endOutage(parked)
 	}
-	if !s.shared || s.closing.Load() {
+	if !s.cons.shared || s.cons.closing.Load() {
 		return
 	}
-	s.source.Resume(s)
+	s.cons.source.Resume(s)
 	if s.pull != nil {
 		s.pull.grant()
 		return
@@ -235,8 +238,8 @@ func (s *sessionSender) resume(parked bool) {
 // keep starts closing the consumer: it stops new deliveries, and returns all pending ones except number n, which the
 // client is still processing. It reports whether that delivery is still pending.
 func (s *sessionSender) keep(n uint64) bool {
-	s.closing.Store(true)
-	s.source.Suspend()
+	s.cons.closing.Store(true)
+	s.cons.source.Suspend()
 	s.mu.Lock()
 	rest := s.pending
 	s.pending = map[uint64]*broker.Delivery{}

@@ -46,7 +46,7 @@ func TestANewKeyTakesTheSessionAndRepeatsNothing(t *testing.T) {
 				if m.written[p.Index] {
 					t.Fatalf("the packet %d takes both paths", p.Index)
 				}
-				if p.Feed() == m.receiver.feed.Feed {
+				if p.Feed() == m.receiver.feed.out {
 					inSession++
 				}
 			}
@@ -79,7 +79,7 @@ func TestTheMemberListIsNeverCompletedAfterANewKey(t *testing.T) {
 		if len(m.session) > 0 {
 			t.Fatal("a new key is due before the list has left")
 		}
-		m.receiver.feed.Reach(m.receiver.feed.Index())
+		m.receiver.feed.out.Reach(m.receiver.feed.out.Index())
 		m.ageKey()
 		m.round()
 		if len(m.session) == 0 {

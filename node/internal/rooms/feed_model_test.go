@@ -157,7 +157,7 @@ func (m *feedModel) readSession(lane feed.Path) {
 	}
 	p := m.session[i]
 	m.session = slices.Delete(m.session, i, i+1)
-	if p.Feed() == m.receiver.feed.Feed {
+	if p.Feed() == m.receiver.feed.out {
 		feed, err := roomwire.ReadFeed(p.AppendTo(roomwire.StartFeed(1, p.Index)))
 		testbed.Check(m.t, err)
 		if feed.Index > m.next {
@@ -182,7 +182,7 @@ func (m *feedModel) step(random *rand.Rand) {
 	case n < 915:
 		m.readSession(feed.OverSession + feed.Path(n%2))
 	case n < 925:
-		f.CatchUp()
+		f.out.CatchUp()
 	case n < 930:
 		rate := pacing.SlowestRate << random.IntN(10)
 		m.gauge.Store(pacing.Progress{Rate: rate, Limit: rate / 2})
@@ -196,26 +196,26 @@ func (m *feedModel) step(random *rand.Rand) {
 		m.socket.refuses = true
 	case n < 985:
 		m.socket.refuses = false
-		f.Resume()
-		f.Follow(feedwire.Encrypted)
+		f.out.Resume()
+		f.out.Follow(feedwire.Encrypted)
 	case n < 988: // a reconnect, of which the service hears only later
 		m.socket = &modelSocket{}
 		m.unreported = nil
 	case n < 991: // a loss of which nobody is told
 		m.socket.envelopes = nil
 	case n < 992:
-		f.Pause()
+		f.out.Pause()
 	case n < 994:
-		f.Follow("")
+		f.out.Follow("")
 	case n < 997:
-		f.Hurry()
+		f.out.Hurry()
 	default:
 		f.probe()
 	}
 }
 
 func (m *feedModel) drain() {
-	m.receiver.feed.Resume()
+	m.receiver.feed.out.Resume()
 	for i := 0; i < 10_000 && (!m.receiver.feed.idle() || len(m.session) > 0); i++ {
 		m.round()
 		m.readSocket()
@@ -253,7 +253,7 @@ func TestFeedDeliversOnceAndInOrderWhateverTheSocketLoses(t *testing.T) {
 			if m.received != sent || !m.receiver.feed.idle() || used != 0 {
 				t.Fatalf("seed %d: %d of %d batches arrived, and %d bytes are charged", seed, m.received, sent, used)
 			}
-			if left := m.receiver.feed.Connection().BytesInFlight(); left != 0 {
+			if left := m.receiver.feed.out.Connection().BytesInFlight(); left != 0 {
 				t.Fatalf("seed %d: the shared window still counts %d bytes", seed, left)
 			}
 			bySocket += m.bySocket

@@ -42,7 +42,7 @@ func addWelcomed(r *room, socketMode string) (m *member, welcome *feed.Packet) {
 // nextPacket collects a round, and returns the member's packet for the session, or nil.
 func nextPacket(m *member) *feed.Packet {
 	for _, p := range m.room.service.feeder.Collect().Session {
-		if p.Feed() == m.feed.Feed {
+		if p.Feed() == m.feed.out {
 			return p
 		}
 	}

@@ -115,7 +115,7 @@ func (s mover) handOver(wanted partitionSet) map[int]handoff {
 		}
 		for _, m := range s.members {
 			if m.room.partition.frozen {
-				m.feed.Hurry()
+				m.feed.out.Hurry()
 			}
 		}
 	})
@@ -174,7 +174,7 @@ func (s mover) dropPartition(index int, p *partition) handoff {
 		}
 		h.Rooms[name] = r.handoff()
 		for _, m := range r.members {
-			m.feed.FallBack() // the notice must not follow a lost packet
+			m.feed.out.FallBack() // the notice must not follow a lost packet
 			s.forget(m)
 			m.release()
 			m.feed.end(roomwire.Event{Type: roomwire.Moved})

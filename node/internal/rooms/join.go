@@ -93,7 +93,7 @@ func (s joiner) admit(m *member, q *roomwire.Request, opensLog bool) error {
 	r.add(m, q)
 	m.report(true)
 	m.timeout.start(m, time.Duration(min(q.Timeout, roomwire.MaxTimeout.Milliseconds()))*time.Millisecond)
-	connected := m.feed.Connection().Refresh()
+	connected := m.feed.out.Connection().Refresh()
 	if !connected { // the socket has ended before the join was served
 		m.beginAbsence()
 	}

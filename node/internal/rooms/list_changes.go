@@ -41,7 +41,7 @@ func (r *room) sendChanges() {
 	for _, m := range r.members {
 		if m.feed.holding {
 			m.feed.holding = false
-			m.feed.Schedule()
+			m.feed.out.Schedule()
 		}
 	}
 }

@@ -16,7 +16,7 @@ const logWindow = 1 << 20
 // entries share a page while the link is busy. logPusher.mu guards it.
 type logFeed struct {
 	feed.ItemWriter
-	*feed.Feed
+	out    *feed.Feed
 	stream *logStream
 	to     string
 	page   *sharedPage
@@ -30,16 +30,28 @@ func (f *logFeed) add(page *sharedPage) {
 	f.push = x.next
 	x.next++
 	x.unsettled += page.item.Size()
-	f.Schedule()
+	f.out.Schedule()
 }
 
 func (f *logFeed) close() {
 	f.page.release()
 	f.page = nil
-	for _, p := range f.InFlight() {
+	for _, p := range f.out.InFlight() {
 		pageOf(p).release()
 	}
-	f.Close()
+	f.out.Close()
+}
+
+// onlyAwaitsReport reports whether all open pages were written to the socket. Repeating them would cost as much as
+// the read with which a follower returns.
+func (f *logFeed) onlyAwaitsReport() bool {
+	written := 0
+	for _, p := range f.out.InFlight() {
+		if p.Path == feed.OverSocket {
+			written += p.Size
+		}
+	}
+	return !f.stream.busy && written == f.stream.unsettled
 }
 
 func pageOf(p *feed.Packet) *sharedPage {
@@ -66,7 +78,7 @@ func (f *logFeed) Fill(p *feed.Packet, _ feed.Limit) bool {
 	if f.page == nil {
 		return true
 	}
-	admitted := f.Admit(p, f.page.item.Size())
+	admitted := f.out.Admit(p, f.page.item.Size())
 	if !admitted {
 		return false
 	}

@@ -74,7 +74,7 @@ func (p *logPusher) start(c *logCall) error {
 	addNested(p.byRoom, x.room, x, true)
 	if c.Follow && c.Until == 0 && c.Socket != "" && p.feeder.Reaches(x.runtime) {
 		x.feed = &logFeed{stream: x, to: c.Sender}
-		x.feed.Feed = p.feeder.Open(x.feed, x.runtime, c.Socket)
+		x.feed.out = p.feeder.Open(x.feed, x.runtime, c.Socket)
 	}
 	p.advance(x)
 	return nil
@@ -140,6 +140,10 @@ func (p *logPusher) connectionChanged(runtime address.Address, connected bool) {
 	}
 	p.feeder.Later(func() { // the caller holds a lock of the node, which feeds take under mu
 		for _, x := range p.byRuntime[runtime] {
+			if x.feed != nil && x.feed.onlyAwaitsReport() { // a follower that has closed sends none
+				p.remove(x)
+				continue
+			}
 			x.away = true
 			x.follow("")
 			p.advance(x)

@@ -55,8 +55,8 @@ func stateOf(page *roomwire.LogAnswer) logState {
 // follow moves the feed to the reader's connection. logPusher.mu is held.
 func (x *logStream) follow(socketMode string) {
 	if x.feed != nil {
-		x.feed.Connection().Refresh()
-		x.feed.Follow(socketMode)
+		x.feed.out.Connection().Refresh()
+		x.feed.out.Follow(socketMode)
 	}
 }
 

@@ -130,6 +130,25 @@ func TestTheNodeForgetsAFollowerThatHasGone(t *testing.T) {
 	}
 }
 
+func TestAFollowerWithUnreportedPagesIsForgottenWithItsSocket(t *testing.T) {
+	withBubbleNode(t, func(t *testing.T, n *bubble.Node) {
+		writer := openRouted(t, n, testbed.Shape{})
+		log := openRouted(t, n, testbed.Shape{})
+		time.Sleep(time.Second)
+		before := n.Services().Budget.UsedBy(budget.Clients)
+		log.follow(t.Context())
+		time.Sleep(2 * time.Second)
+		check(t, writer.Append(t.Context(), "entry"))
+		time.Sleep(100 * time.Millisecond)
+		log.router.PointAt("ws://127.0.0.1:1/ws")
+		log.router.Cut()
+		time.Sleep(time.Second)
+		if after := n.Services().Budget.UsedBy(budget.Clients); after > before {
+			t.Errorf("the node held %d bytes before the follower, and %d after", before, after)
+		}
+	})
+}
+
 func TestStreamedEntriesTakeOnlyTheLinksDelay(t *testing.T) {
 	tier.Integration(t)
 	const near, far = 30 * time.Millisecond, 300 * time.Millisecond

@@ -24,7 +24,7 @@ const (
 
 // A memberFeed holds the records for one member. It implements feed.Source.
 type memberFeed struct {
-	*feed.Feed
+	out           *feed.Feed
 	member        *member
 	roster        []*member // members to introduce to this member before the queue is sent
 	queue         entryQueue
@@ -40,7 +40,7 @@ type memberFeed struct {
 
 func (f *memberFeed) open(m *member, socketMode string) {
 	f.member = m
-	f.Feed = m.room.service.feeder.Open(f, m.runtime, socketMode)
+	f.out = m.room.service.feeder.Open(f, m.runtime, socketMode)
 }
 
 func (f *memberFeed) push(e *entry) {
@@ -48,7 +48,7 @@ func (f *memberFeed) push(e *entry) {
 		f.queue.push(e)
 		f.unordered.queued(f, e)
 		f.holding = false
-		f.Schedule()
+		f.out.Schedule()
 	}
 }
 
@@ -75,30 +75,32 @@ func (f *memberFeed) reportProgress(bytes int, lazy bool) {
 func (f *memberFeed) reportNow() {
 	f.reportDue = f.member.sent.changed && !f.member.removed
 	if f.reportDue {
-		f.Schedule()
+		f.out.Schedule()
 	}
 }
 
 func (f *memberFeed) probe() {
-	f.probeIndex = f.Index()
+	f.probeIndex = f.out.Index()
 	f.member.review.wake()
-	f.Probe()
+	f.out.Probe()
 }
 
 // end sends a last event to a member that was released. Records that were still queued are not sent.
 func (f *memberFeed) end(event roomwire.Event) {
 	f.ended = true
-	f.End(event.Record())
+	f.out.End(event.Record())
 }
 
 // idle reports whether the member has all its records.
-func (f *memberFeed) idle() bool { return f.Index() > 0 && len(f.queue.entries)+len(f.InFlight()) == 0 }
+func (f *memberFeed) idle() bool {
+	return f.out.Index() > 0 && len(f.queue.entries)+len(f.out.InFlight()) == 0
+}
 
 // hasOrphans reports whether the member lacks a batch that nobody would send again.
 func (f *memberFeed) hasOrphans() bool {
 	has := func(entries []*entry) bool { return slices.ContainsFunc(entries, (*entry).isOrphan) }
 	carries := func(p *feed.Packet) bool { return has(entriesOf(p)) }
-	return has(f.queue.entries) || slices.ContainsFunc(f.InFlight(), carries)
+	return has(f.queue.entries) || slices.ContainsFunc(f.out.InFlight(), carries)
 }
 
 // lag estimates by how many bytes the member is behind the room's fastest member.
@@ -106,8 +108,8 @@ func (f *memberFeed) lag() int { return f.queue.bytes - f.member.room.unreached 
 
 // reviewKey replaces a key that is old. Released members expect that even while they are idle.
 func (f *memberFeed) reviewKey(now time.Time) {
-	if f.KeyExpires(now) && f.hasSentList() {
-		f.ReplaceKey()
+	if f.out.KeyExpires(now) && f.hasSentList() {
+		f.out.ReplaceKey()
 	}
 }
 
@@ -139,7 +141,7 @@ func (f *memberFeed) Backlog() (b feed.Backlog) {
 	b.Held = f.unordered.full(f)
 	b.Urgent = f.ready != nil && len(f.roster) == 0 // the wait would cost the join a round trip
 	// The member would take packets of its previous membership for this one's.
-	b.Bulk = f.Index() == 0 && m.room.service.feeder.bulk.has(m.id)
+	b.Bulk = f.out.Index() == 0 && m.room.service.feeder.bulk.has(m.id)
 	return b
 }
 
@@ -174,11 +176,11 @@ func (f *memberFeed) measure(limit feed.Limit) (listed, queued, size int) {
 func (f *memberFeed) Fill(p *feed.Packet, limit feed.Limit) bool {
 	m := f.member
 	m.review.wake()
-	if p.Index == 0 && f.HasSocket() && len(f.roster) > roomwire.MaxDirectLimit {
+	if p.Index == 0 && f.out.HasSocket() && len(f.roster) > roomwire.MaxDirectLimit {
 		return true // a long member list follows on the socket, where it costs less
 	}
 	listed, queued, size := f.measure(limit)
-	reserved := f.Admit(p, size)
+	reserved := f.out.Admit(p, size)
 	if !reserved {
 		return false
 	}
@@ -279,8 +281,8 @@ func (f *memberFeed) Arrived(p *feed.Packet, reported bool) {
 }
 
 func (f *memberFeed) release() {
-	inFlight := f.InFlight()
-	f.Close()
+	inFlight := f.out.InFlight()
+	f.out.Close()
 	f.queue.release()
 	for _, p := range inFlight {
 		releaseEntries(p)

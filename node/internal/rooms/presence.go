@@ -34,7 +34,7 @@ func (m *member) reconnected() {
 	m.doubted = true
 	m.review.wake()
 	if m.absence != nil {
-		m.feed.CatchUp()
+		m.feed.out.CatchUp()
 	}
 }
 
@@ -44,7 +44,7 @@ func (m *member) probeIfSilent(now time.Time) {
 	if m.quiet && !m.doubted {
 		limit = quietProbeAfter
 	}
-	if now.Sub(m.heard) > limit && len(m.feed.InFlight()) == 0 {
+	if now.Sub(m.heard) > limit && len(m.feed.out.InFlight()) == 0 {
 		m.heard = now
 		m.doubted = false
 		m.feed.probe()
@@ -55,8 +55,8 @@ func (m *member) probeIfSilent(now time.Time) {
 func (m *member) synced(socketMode string) {
 	m.heard = time.Now()
 	m.doubted = false
-	m.feed.Follow(socketMode)
-	connected := m.feed.Connection().Refresh()
+	m.feed.out.Follow(socketMode)
+	connected := m.feed.out.Connection().Refresh()
 	if connected { // otherwise the request is older than the disconnect
 		m.endAbsence()
 	}
@@ -72,7 +72,7 @@ func (m *member) beginAbsence() {
 // last progress, because both may be waiting behind a backlog, and never from before Service.graceStart. since is the
 // time of the disconnect.
 func (m *member) awaitReturn(since, start time.Time) {
-	s, c := m.room.service, m.feed.Connection()
+	s, c := m.room.service, m.feed.out.Connection()
 	grace := max(s.options.Grace, m.timeout.lease)
 	end := start.Add(c.Progress().Grace(grace))
 	var timer *time.Timer

@@ -281,7 +281,7 @@ func (s *Service) removeOther(m *member, q *roomwire.Request) error {
 func (s *Service) expel(r *room, id string) {
 	s.removals.add(r.name, id)
 	if m := s.members[id]; m != nil && m.room == r {
-		m.feed.FallBack() // the notice must not follow a lost packet
+		m.feed.out.FallBack() // the notice must not follow a lost packet
 		s.remove(m, roomwire.ReasonRemoved)
 		m.feed.end(roomwire.Event{Type: roomwire.Left, Number: m.number, Reason: roomwire.ReasonRemoved})
 	}

@@ -24,7 +24,7 @@ func (w *unorderedWindow) queued(f *memberFeed, e *entry) {
 	switch {
 	case e.isUnordered() && w.backlog != 0:
 		f.member.early.add(f.member, earlySlot{e.sender.number, e.batch.Slot()}, e.record)
-	case e.isOrdered() && f.queue.bytes+f.PromptBytes() > roomwire.MaxLazyBytes:
+	case e.isOrdered() && f.queue.bytes+f.out.PromptBytes() > roomwire.MaxLazyBytes:
 		w.backlog = e.order
 	}
 }
@@ -43,7 +43,7 @@ func (w *unorderedWindow) sending(f *memberFeed, p *feed.Packet) {
 		return
 	}
 	if time.Since(w.window.SentAt) >= pacing.ValueSlack {
-		w.window.Start(p, time.Now(), len(f.InFlight()) == 0)
+		w.window.Start(p, time.Now(), len(f.out.InFlight()) == 0)
 		p.Lazy = false
 	}
 }
