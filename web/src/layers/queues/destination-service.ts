@@ -61,7 +61,7 @@ export class DestinationService implements Layer {
     this.#sends = new SendOrder(port.self().run, () => sleep(port, retryDelay));
     port.watch((change) => {
       // The node would otherwise keep the subscriptions of a closed tab, as it does through an outage.
-      if (change === "unload") this.leave()?.catch(() => undefined);
+      if (change === "unload") this.#leaveWithPage();
     });
   }
 
@@ -167,6 +167,12 @@ export class DestinationService implements Layer {
     this.#requests.ended = error;
     // The request of a posted message knows whether the node may have it.
     for (const { posted, result } of this.#sending) if (!posted) result.reject(error);
+  }
+
+  // It asks for no answer, which would reach the next page if that keeps the session.
+  #leaveWithPage(): void {
+    if (!this.#holdsResources || !this.#port.node().connected) return;
+    this.#requests.notifyOnce({ do: "leave", life: this.#port.self().run }).catch(() => undefined);
   }
 
   /** A request would now wait until its deadline, even if the node refuses every token. */

@@ -177,3 +177,9 @@ export class Requests {
 export function line(head: object): Uint8Array {
   return utf8(`${JSON.stringify(head)}\n`);
 }
+
+/** Whether a saved message is the notice with which a page has left. */
+export function isLeave({ to, value }: { to: string; value: unknown }): boolean {
+  const start = utf8('{"do":"leave"');
+  return to.endsWith("/destinations") && value instanceof Uint8Array && start.every((byte, i) => value[i] === byte);
+}
