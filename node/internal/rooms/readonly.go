@@ -23,8 +23,11 @@ func readOnlyPart(r *room, b *roomwire.Batch) (body []byte) {
 		return nil
 	}
 	// A released provider waits for the answer of an older member, even if no other member can have written anything.
-	oldest := r.oldestWriter()
-	toOldestWriter := oldest != nil && b.To == oldest.number
+	toOldestWriter := false
+	if b.To != 0 { // a broadcast needs no search through the members
+		oldest := r.oldestWriter()
+		toOldestWriter = oldest != nil && b.To == oldest.number
+	}
 	for rest := b.Body; len(rest) > 0; {
 		form, value, next := roomwire.NextMessage(rest)
 		rest = next
