@@ -193,3 +193,6 @@ export async function closeLayers(port: Port, layers: Layer[]): Promise<void> {
   unwatch();
   await slidingSleep(port, closeTime, Promise.allSettled(layers.map((layer) => layer.leave())));
 }
+
+/** A timer can fire up to so many milliseconds before the clock has reached its time. */
+export const timerSlack = 20;

@@ -3,7 +3,7 @@ import { HyrouteError, rejection } from "../../base/errors.ts";
 import { defaultDeadline } from "../../base/options.ts";
 import type { Endpoint, Incoming, Outgoing, Port } from "../port.ts";
 import { Sequence } from "../sequence.ts";
-import { retry, sleep } from "../waiting.ts";
+import { retry, sleep, timerSlack } from "../waiting.ts";
 import type { Page } from "./browse.ts";
 import type { Grant } from "./lease.ts";
 import { LostReplies } from "./lost-replies.ts";
@@ -12,8 +12,6 @@ import type { Place } from "./send-order.ts";
 // A destination service that has never answered gets the time of a failover. Any other gets the whole deadline.
 const maxRetries = 30;
 export const retryDelay = 500;
-// An attempt that fails this close to the deadline has failed because of it, and knows more about the cause.
-const timerSlack = 20;
 
 // Older nodes send only a status.
 const reasons: Readonly<Record<number, string>> = {
@@ -121,6 +119,7 @@ export class Requests {
       } catch (cause) {
         const error = this.#explain(at, head, cause as HyrouteError, maybe);
         const left = due - this.#port.now();
+        // An attempt that fails this close to the deadline has failed because of it, and knows more about the cause.
         if (!this.#mayPass(error, retries) || left < timerSlack) throw error;
         maybe = error.maybe;
         if (left < retryDelay) {

@@ -4,7 +4,7 @@ import { HyrouteError, type Warning } from "../../base/errors.ts";
 import type { Change, Endpoint, Incoming, Port, Receiver, TimeLimit } from "../port.ts";
 import type { Sequence } from "../sequence.ts";
 import { SocketFeed } from "../socket-feed.ts";
-import { flushLimit } from "../waiting.ts";
+import { flushLimit, timerSlack } from "../waiting.ts";
 import { Departure } from "./departure.ts";
 import { labelOf, roomError } from "./errors.ts";
 import { EventQueue } from "./event-queue.ts";
@@ -37,8 +37,6 @@ const complaintInterval = 10_000;
 const blockedBySettings = /-limit$|^refused$|^no-peer-connection$/;
 // What encryption adds to a batch, at most. Released nodes do not allow for it.
 const sealOverhead = 64;
-// A timer can fire just before the clock has reached its time.
-const timerSlack = 20;
 const earlyLane = "hyroute.unordered";
 
 /** The checked options of a join. */
