@@ -26,6 +26,17 @@ type Waker interface {
 // which the runtime is connected, or else to the node that the name is assigned to.
 func (n *Node) Wake(name string) { n.wakeups.wake(name) }
 
+// Dials reports whether Wake would ask this node's Waker, and not that of another node.
+func (n *Node) Dials(name string) bool { return !n.cutOff() && n.wakeups.dialler(name) == nil }
+
+// RenewNames keeps the registry entries of a name's runtime from expiring. It is for a Waker whose runtime is connected
+// but suspended.
+func (n *Node) RenewNames(name string) {
+	if owner := n.wakeups.owner(name); !owner.IsZero() {
+		n.registry.Renew(owner)
+	}
+}
+
 // wakeups asks the Waker to connect runtimes, and delays the requests that wait for those runtimes.
 type wakeups struct {
 	node *Node
@@ -39,21 +50,33 @@ func (w *wakeups) wake(name string) {
 	if n.config.Waker == nil || n.cutOff() {
 		return
 	}
-	if n.clustered() {
-		entity, _ := address.Parse("hyperty://" + n.config.Domain + "/" + name)
-		owner, _ := n.registry.Registered(entity)
-		dialler := n.mesh.Assignee(name)
-		if _, local, remote := n.routes.locate(owner); remote.connected() {
-			dialler = remote.peer
-		} else if local != nil && local.route.connected() {
-			dialler = nil
-		}
-		if dialler != nil {
-			dialler.Send(mesh.Wake, []byte(name))
-			return
-		}
+	if peer := w.dialler(name); peer != nil {
+		peer.Send(mesh.Wake, []byte(name))
+		return
 	}
 	n.config.Waker.Wake(name)
+}
+
+// dialler returns the node that connects a name's runtime, or nil for this one.
+func (w *wakeups) dialler(name string) *mesh.Peer {
+	n := w.node
+	if !n.clustered() {
+		return nil
+	}
+	_, local, remote := n.routes.locate(w.owner(name))
+	switch {
+	case remote.connected():
+		return remote.peer
+	case local != nil && local.route.connected():
+		return nil
+	}
+	return n.mesh.Assignee(name)
+}
+
+func (w *wakeups) owner(name string) address.Address {
+	entity, _ := address.Parse("hyperty://" + w.node.config.Domain + "/" + name)
+	owner, _ := w.node.registry.Registered(entity)
+	return owner
 }
 
 func (w *wakeups) wakeable(entity address.Address) bool {

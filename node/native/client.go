@@ -2,6 +2,7 @@ package native
 
 import (
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -105,12 +106,18 @@ func (s *Service) leave(c *client) {
 
 // releaseRest frees what a client holds beside its consumers.
 func (s *Service) releaseRest(c *client) {
-	for _, d := range c.temporaries {
-		s.Broker.Delete(d.Destination)
-		d.release()
-	}
-	c.temporaries = nil
+	s.deleteTemporaries(c, func(temporary) bool { return true })
 	c.lanes.release(s.Budget)
+}
+
+func (s *Service) deleteTemporaries(c *client, chosen func(temporary) bool) {
+	for _, d := range c.temporaries {
+		if chosen(d) {
+			s.Broker.Delete(d.Destination)
+			d.release()
+		}
+	}
+	c.temporaries = slices.DeleteFunc(c.temporaries, chosen)
 }
 
 // Present tells the service whether a runtime is connected. A disconnected runtime gets no more messages from shared

@@ -306,6 +306,21 @@ func TestTemporaryQueueIsItsOwners(t *testing.T) {
 	}
 }
 
+func TestOnlyItsOwnerDeletesATemporaryQueue(t *testing.T) {
+	s := newService(t, &broker.Memory{})
+	answers := make(chan message.DestinationAnswer, 1)
+	s.Handle(from, []byte(`{"do":"temporary","at":"anycast"}`), func(_ uint64, a message.DestinationAnswer) { answers <- a })
+	at := (<-answers).At
+	ask(t, s, other+"/destinations", message.DestinationRequest{Do: "temporary", At: "anycast"})
+	for _, runtime := range []string{other, me} {
+		ask(t, s, runtime+"/destinations", message.DestinationRequest{Do: "close", At: at})
+		code := ask(t, s, other+"/destinations", message.DestinationRequest{Do: "send", At: at})
+		if (code == 200) != (runtime == other) {
+			t.Errorf("after a close by %s, a send got %d", runtime, code)
+		}
+	}
+}
+
 // Who waits for another node is not kept from saying what became of the messages that he has, or from sending here.
 func TestAnotherNodeHoldsUpNothingHere(t *testing.T) {
 	b := stuck{&broker.Memory{}, make(chan struct{})}

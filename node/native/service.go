@@ -346,6 +346,8 @@ func (r *request) release() {
 			}
 			r.service.leave(c)
 		}
+	case r.Do == "close" && r.To == "":
+		r.service.deleteTemporaries(c, func(d temporary) bool { return d.String() == r.At })
 	case cons == nil, r.login == nil && !cons.plain:
 	case r.Do == "close":
 		c.close(cons, &r.DestinationRequest)

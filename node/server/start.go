@@ -158,6 +158,7 @@ func (s *Server) openStorage(ctx context.Context) error {
 	if err := s.storage.open(ctx); err != nil {
 		return err
 	}
+	s.workers.UseStore(s.storage.objectStore())
 	if rerouter := s.storage.rerouter; rerouter != nil {
 		s.group.Go(func() { rerouter.Run(ctx) })
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/datadir"
 	"github.com/hyroute/hyroute/node/internal/storage/durable"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
+	"github.com/hyroute/hyroute/node/internal/workers"
 )
 
 // minPayload is the smallest NATS max_payload that fits a registry entry of the default size. All other data is split
@@ -174,6 +175,14 @@ func (s *storage) key(ctx context.Context) (*identity.Key, error) {
 		return nil, fmt.Errorf("read the node's key from NATS: %w", err)
 	}
 	return identity.FromSeed(seed)
+}
+
+// objectStore returns the place for the names of the Durable Objects that must be dialled after a restart.
+func (s *storage) objectStore() workers.Store {
+	if s.config.clustered() {
+		return workers.NewBucketStore(s.tunnel)
+	}
+	return workers.NewFileStore(s.folder.Path)
 }
 
 // openJournal makes this node the journal's writer, and replays the journal into an empty broker.

@@ -175,6 +175,18 @@ func (r *Registry) Returned(runtime address.Address) {
 	})
 }
 
+// Renew starts the lifetime of a runtime's live entries anew.
+func (r *Registry) Renew(runtime address.Address) {
+	r.changeAll(runtime, func(current *engine.Entry) *engine.Entry {
+		if !current.Live {
+			return current
+		}
+		next := *current
+		next.Modified = r.Now()
+		return &next
+	})
+}
+
 // RemoveAll removes the entries of a runtime.
 func (r *Registry) RemoveAll(runtime address.Address) {
 	r.changeAll(runtime, func(current *engine.Entry) *engine.Entry {

@@ -25,6 +25,24 @@ func TestRemovedAndRefusedEntriesLeaveNoDeadline(t *testing.T) {
 	}
 }
 
+func TestRenewExtendsOnlyLiveEntries(t *testing.T) {
+	now := time.Now()
+	never := func(time.Duration, func()) func() bool { return func() bool { return true } }
+	r := New(Config{Domain: "a.example", Engine: engine.NewMemory(2), Now: func() time.Time { return now }, After: never})
+	runtime := address.MustParse("runtime://a.example/r")
+	for name, live := range map[string]bool{"live": true, "gone": false} {
+		url := address.MustParse("hyperty://a.example/" + name)
+		entry := &engine.Entry{URL: url, Runtime: runtime, Live: live, Expires: time.Hour, Modified: now}
+		r.change(url, 0, func(*engine.Entry) (*engine.Entry, error) { return entry, nil })
+		now = now.Add(40 * time.Minute)
+		r.Renew(runtime)
+		now = now.Add(40 * time.Minute)
+		if owner, _ := r.Registered(url); (owner == runtime) != live {
+			t.Errorf("the owner of %s is %q", name, owner)
+		}
+	}
+}
+
 // What has ended is called disconnected from then on, also while the timer that notes it is late.
 func TestExpiredBeforeTheTimer(t *testing.T) {
 	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)

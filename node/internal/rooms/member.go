@@ -27,6 +27,7 @@ type member struct {
 	movable  bool   // the client can follow its room to another service
 	lazy     bool   // the client accepts delayed progress reports
 	quiet    bool   // the client does not poll
+	sleeps   bool   // the client hibernates, and is probed only when in doubt
 	check    string // the check value of its secret; empty without a secret
 	terms    roomwire.Terms
 	state    json.RawMessage

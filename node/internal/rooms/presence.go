@@ -1,6 +1,7 @@
 package rooms
 
 import (
+	"math"
 	"time"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
@@ -40,15 +41,21 @@ func (m *member) reconnected() {
 
 // probeIfSilent sends an empty packet, whose failure removes the member. A packet in flight serves as well.
 func (m *member) probeIfSilent(now time.Time) {
-	limit := probeAfter
-	if m.quiet && !m.doubted {
-		limit = quietProbeAfter
-	}
-	if now.Sub(m.heard) > limit && len(m.feed.out.InFlight()) == 0 {
+	if now.Sub(m.heard) > m.silenceLimit() && len(m.feed.out.InFlight()) == 0 {
 		m.heard = now
 		m.doubted = false
 		m.feed.probe()
 	}
+}
+
+func (m *member) silenceLimit() time.Duration {
+	switch {
+	case !m.quiet || m.doubted:
+		return probeAfter
+	case m.sleeps:
+		return math.MaxInt64
+	}
+	return quietProbeAfter
 }
 
 // synced handles a request from the member. That shows which connection it uses, and that it has returned.

@@ -1,6 +1,7 @@
 package workers
 
 import (
+	"context"
 	"log/slog"
 	"net/http"
 	"reflect"
@@ -14,22 +15,32 @@ import (
 type Node interface {
 	http.Handler
 	Wake(name string)
+	Dials(name string) bool
+	RenewNames(name string)
 }
 
 // A Dialer is a node.Waker. Its methods are safe for concurrent use.
 type Dialer struct {
-	domain string
-	logger *slog.Logger
+	domain    string
+	logger    *slog.Logger
+	listeners *listeners
+	tasks     sync.WaitGroup
 
 	mu      sync.RWMutex
 	closed  bool
+	stop    context.CancelFunc // ends the tasks; nil until a worker is configured
 	node    Node
 	workers destinations.Workers
 	pools   map[*destinations.Worker]*pool
 }
 
 // New returns a Dialer that serves no names until Configure.
-func New(domain string, logger *slog.Logger) *Dialer { return &Dialer{domain: domain, logger: logger} }
+func New(domain string, logger *slog.Logger) *Dialer {
+	return &Dialer{domain: domain, logger: logger, listeners: newListeners(nil)}
+}
+
+// UseStore makes the Dialer remember listening objects through a restart. Call it before Configure.
+func (d *Dialer) UseStore(store Store) { d.listeners = newListeners(store) }
 
 // Configure applies a workers section that has passed Check. The objects of unchanged workers stay connected.
 func (d *Dialer) Configure(node Node, workers destinations.Workers) {
@@ -37,13 +48,16 @@ func (d *Dialer) Configure(node Node, workers destinations.Workers) {
 	if d.closed {
 		workers = nil
 	}
+	if len(workers) > 0 && d.stop == nil {
+		d.startRedialling()
+	}
 	unused := d.pools
 	d.node = node
 	d.workers = workers
 	d.pools = map[*destinations.Worker]*pool{}
 	for i := range workers {
 		w := &workers[i]
-		d.pools[w] = newPool(*w, d.domain, node, d.logger)
+		d.pools[w] = newPool(*w, d.domain, node, d.listeners, d.logger)
 		for old, p := range unused {
 			if reflect.DeepEqual(old, w) {
 				p.retain(func(name string) bool { return workers.Find(name) == w })
@@ -62,8 +76,13 @@ func (d *Dialer) Configure(node Node, workers destinations.Workers) {
 func (d *Dialer) Close() {
 	d.mu.Lock()
 	d.closed = true
+	stop := d.stop
 	d.mu.Unlock()
 	d.Configure(nil, nil)
+	if stop != nil {
+		stop()
+	}
+	d.tasks.Wait()
 }
 
 // Serves implements node.Waker.

@@ -5,4 +5,7 @@
 // redials it. While the object is connected, a proxy forwards messages between its socket and an in-memory socket to
 // the node. Dialer.mu guards the configuration and the set of pools. It is taken before pool.mu, which guards a pool's
 // objects.
+//
+// An object that subscribes, consumes or is in a room says that it is listening. The Dialer keeps such objects
+// connected, and a [Store] has their names for the next start and for the other nodes.
 package workers

@@ -5,89 +5,112 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"math/rand/v2"
-	"net/http"
 	"sync"
 	"time"
 
-	"github.com/coder/websocket"
 	"golang.org/x/time/rate"
 
-	"github.com/hyroute/hyroute/internal/sleep"
 	"github.com/hyroute/hyroute/node/destinations"
 )
 
-const (
-	maxParallelDials = 32
-	dialsPerSecond   = 100
-	firstRetry       = 50 * time.Millisecond
-	maxRetry         = 5 * time.Second
-	retryFor         = 15 * time.Second // how long dialling continues after an object was last needed
-	warningInterval  = 10 * time.Second
-
-	closeByObject websocket.StatusCode = 4000 // the node confirms that the runtime has closed
-	closeReplaced websocket.StatusCode = 4001 // the object has a newer socket, from another node
-)
+const warningInterval = 10 * time.Second
 
 var errFull = errors.New("too many objects are in use (maxObjects)")
 
 // A pool keeps the connections to the objects of one worker.
 type pool struct {
-	config   destinations.Worker
-	domain   string
-	node     http.Handler
-	logger   *slog.Logger
-	warnings rate.Sometimes
-	dialing  chan struct{}
-	rate     *rate.Limiter
-	tasks    sync.WaitGroup
+	config    destinations.Worker
+	domain    string
+	node      Node
+	listeners *listeners
+	logger    *slog.Logger
+	warnings  rate.Sometimes
+	limits    dialLimits
+	tasks     sync.WaitGroup
 
 	mu      sync.Mutex
+	closed  bool
 	objects map[string]*object
 }
 
-// An object is a Durable Object that is connected or being dialled.
-type object struct {
-	name     string
-	stop     context.CancelFunc
-	activity activity
-	wanted   time.Time // time of the last wake; guarded by pool.mu
-}
-
-func newPool(w destinations.Worker, domain string, node http.Handler, logger *slog.Logger) *pool {
+func newPool(w destinations.Worker, domain string, node Node, listeners *listeners, logger *slog.Logger) *pool {
 	return &pool{
-		config: w, domain: domain, node: node, logger: logger.With("worker", w.URL),
-		warnings: rate.Sometimes{Interval: warningInterval}, objects: map[string]*object{},
-		dialing: make(chan struct{}, maxParallelDials), rate: rate.NewLimiter(dialsPerSecond, dialsPerSecond),
+		config: w, domain: domain, node: node, listeners: listeners, logger: logger.With("worker", w.URL),
+		warnings: rate.Sometimes{Interval: warningInterval}, limits: newDialLimits(), objects: map[string]*object{},
 	}
 }
 
+// wake connects an object that somebody has asked for.
 func (p *pool) wake(name string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if o := p.objects[name]; o != nil {
-		o.wanted = time.Now()
+		o.wanted.touch()
+		o.woken.raise()
 		return
 	}
+	o := &object{name: name}
+	o.wanted.touch()
+	p.add(o)
+}
+
+// redial connects an object that is listed as a listener.
+func (p *pool) redial(name string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.objects[name] == nil && !p.closed {
+		o := &object{name: name}
+		o.listening.Store(true)
+		p.add(o)
+	}
+}
+
+// add starts to dial an object, unless the pool is full. mu is held.
+func (p *pool) add(o *object) {
 	if len(p.objects) >= cmp.Or(p.config.MaxObjects, defaultMaxObjects) {
 		dropped := p.dropIdle()
 		if !dropped {
-			p.warn(name, errFull)
+			p.warn(o.name, errFull)
 			return
 		}
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	o := &object{name: name, stop: stop, wanted: time.Now()}
+	o.pool = p
+	o.stop = stop
+	o.woken = make(signal, 1)
 	o.activity.touch()
-	p.objects[name] = o
-	p.tasks.Go(func() { p.maintain(ctx, o) })
+	p.objects[o.name] = o
+	p.tasks.Go(func() { o.maintain(ctx) })
+}
+
+func (p *pool) has(name string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.objects[name] != nil
+}
+
+func (p *pool) setListening(o *object, listening bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	o.listening.Store(listening)
+	p.listeners.set(o.name, listening)
+}
+
+func (p *pool) relist() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for name, o := range p.objects {
+		if o.listening.Load() {
+			p.listeners.set(name, true)
+		}
+	}
 }
 
 // dropIdle makes room by disconnecting an idle object. It looks at a random sample, so its cost is fixed. mu is held.
 func (p *pool) dropIdle() bool {
 	sample := 64
 	for _, o := range p.objects {
-		if o.activity.idle() >= retryFor {
+		if o.activity.idle() >= retryFor && !o.listening.Load() {
 			p.drop(o)
 			return true
 		}
@@ -107,60 +130,13 @@ func (p *pool) drop(o *object) {
 	}
 }
 
-// maintain connects an object, and reconnects it with exponential backoff for as long as it is needed.
-func (p *pool) maintain(ctx context.Context, o *object) {
-	pause := firstRetry
-	var busy time.Time
-	for {
-		link, err := p.connect(ctx, o)
-		if err == nil {
-			start := time.Now()
-			err = link.run(ctx)
-			p.logger.Debug("object disconnected", "name", o.name, "cause", err)
-			// An object that was disconnected during traffic may have stored messages to send. A handshake alone does
-			// not count as traffic, or an object that always fails would be dialled forever.
-			if last := time.Now().Add(-o.activity.idle()); last.Sub(start) > 5*firstRetry {
-				pause = firstRetry
-				busy = last
-			}
-		} else if ctx.Err() == nil {
-			p.warn(o.name, err)
-		}
-		p.mu.Lock()
-		code := websocket.CloseStatus(err)
-		if code == closeByObject || code == closeReplaced || min(time.Since(o.wanted), time.Since(busy)) > retryFor {
-			p.drop(o)
-		}
-		p.mu.Unlock()
-		if sleep.For(ctx, pause/2+rand.N(pause/2)) != nil {
-			return
-		}
-		pause = min(2*pause, maxRetry)
+// dropUnless calls needed under the lock, so that no wake comes between it and the drop.
+func (p *pool) dropUnless(o *object, needed func() bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !needed() {
+		p.drop(o)
 	}
-}
-
-func (p *pool) connect(ctx context.Context, o *object) (*proxy, error) {
-	select {
-	case p.dialing <- struct{}{}:
-		defer func() { <-p.dialing }()
-	case <-time.After(retryFor):
-		return nil, errors.New("too many objects are being dialled")
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-	if err := p.rate.Wait(ctx); err != nil {
-		return nil, err
-	}
-	worker, err := dialWorker(ctx, &p.config, p.domain, o.name)
-	if err != nil {
-		return nil, err
-	}
-	node, err := dialNode(ctx, p.node, o.name)
-	if err != nil {
-		worker.CloseNow()
-		return nil, err
-	}
-	return &proxy{worker: worker, node: node, activity: &o.activity}, nil
 }
 
 func (p *pool) warn(name string, err error) {
@@ -180,6 +156,9 @@ func (p *pool) retain(keep func(name string) bool) {
 
 // close disconnects all objects and waits for their goroutines. wake must not be called afterwards.
 func (p *pool) close() {
+	p.mu.Lock()
+	p.closed = true
+	p.mu.Unlock()
 	p.retain(func(string) bool { return false })
 	p.tasks.Wait()
 }

@@ -17,10 +17,19 @@ import (
 
 const (
 	pingInterval = 10 * time.Second // also the pong timeout; both together fit in the default deadline
-	// A hibernating object does not refresh its registry entry, which has at least 40 minutes left when it falls idle.
-	idleTimeout     = 30 * time.Minute
+	// A hibernating object does not refresh its registry entries, which have at least 40 minutes left when it falls idle.
+	renewInterval = 15 * time.Minute
+	idleTimeout   = 30 * time.Minute // unless the object is listening
+	// After this time without messages, only a listening object has state or requests that a service could lose.
+	noticeTime      = time.Minute
 	maxMessageBytes = 32 << 20 // the platform's limit; the node applies its own
 	maxBatchDelay   = 5 * time.Millisecond
+)
+
+// An object tells with these text messages whether it is listening.
+const (
+	saysListening    = "listening"
+	saysNotListening = "not listening"
 )
 
 var errIdle = errors.New("idle")
@@ -29,7 +38,7 @@ var errIdle = errors.New("idle")
 // without being of use to it.
 type proxy struct {
 	worker, node *websocket.Conn
-	activity     *activity
+	object       *object
 	spoke        signal // the object sent a message
 	collected    signal // the node sent a message
 }
@@ -51,7 +60,7 @@ func (s signal) clear() {
 	}
 }
 
-// activity holds the time of the last message to or from an object.
+// activity holds the time of the last event of some kind, such as a message to or from an object.
 type activity struct{ at atomic.Int64 }
 
 func (a *activity) touch()              { a.at.Store(time.Now().UnixNano()) }
@@ -82,7 +91,11 @@ func (p *proxy) forwardToNode() error {
 		if err != nil {
 			return err
 		}
-		p.activity.touch()
+		p.object.activity.touch()
+		if kind == websocket.MessageText && (string(data) == saysListening || string(data) == saysNotListening) {
+			p.object.pool.setListening(p.object, string(data) == saysListening)
+			continue
+		}
 		p.spoke.raise()
 		if err := p.node.Write(context.Background(), kind, data); err != nil {
 			return err
@@ -93,23 +106,32 @@ func (p *proxy) forwardToNode() error {
 // collect adds the node's messages to the batch that waits in the channel, or starts the next one.
 func (p *proxy) collect(ctx context.Context, batches chan batch) error {
 	p.node.SetReadLimit(maxMessageBytes)
-	size := 0 // of the latest batch
+	size := 0         // of the latest batch
+	var notice []byte // of lost state; it waits for the next message, so that it wakes no object in vain
 	for {
 		kind, data, err := p.node.Read(context.Background())
 		if err != nil {
 			sleep.For(ctx, 2*maxBatchDelay) // the last batch may say why the node closed
 			return err
 		}
-		if kind == websocket.MessageText && renewsICE(data) {
+		if kind == websocket.MessageText && isUpdate(data, "iceServers") { // an object has no WebRTC
 			continue
 		}
-		p.activity.touch()
+		if kind == websocket.MessageText && !p.needsNotices() && isUpdate(data, "notifies") {
+			notice = data
+			continue
+		}
+		p.object.activity.touch()
 		var waiting batch
 		if size < maxBatchBytes {
 			select {
 			case waiting = <-batches:
 			default:
 			}
+		}
+		if notice != nil {
+			waiting = waiting.add(websocket.MessageText, notice)
+			notice = nil
 		}
 		waiting = waiting.add(kind, data)
 		size = len(waiting)
@@ -171,22 +193,29 @@ func (p *proxy) awaitHandled(ctx context.Context, b batch, pings chan<- func()) 
 	<-busy.Done()
 }
 
-// renewsICE reports whether a message carries new TURN credentials, which are of no use to an object without WebRTC.
-func renewsICE(text []byte) bool {
+func (p *proxy) needsNotices() bool {
+	return p.object.listening.Load() || p.object.activity.idle() < noticeTime
+}
+
+// isUpdate reports whether a message is an update of the session that has this field.
+func isUpdate(text []byte, field string) bool {
 	e, err := message.Parse(text)
 	return err == nil && e.From == "mn:/session" && e.Type == message.Update &&
-		bytes.Contains(e.Body, []byte(`"iceServers":`))
+		bytes.Contains(e.Body, []byte(`"`+field+`":`))
 }
 
 // keepAlive sends WebSocket pings, which the platform answers without waking the object. It pings at intervals, and for
 // each function received from pings, which it calls when the pong arrives. Only one ping is in flight at a time,
 // because a peer may answer only the latest. keepAlive returns errIdle after idleTimeout without messages.
 func (p *proxy) keepAlive(ctx context.Context, pings <-chan func()) error {
-	for p.activity.idle() < idleTimeout {
+	renewals := time.Tick(renewInterval)
+	for p.object.activity.idle() < idleTimeout || p.object.listening.Load() {
 		answered := func() {}
 		select {
 		case answered = <-pings:
 		case <-time.After(pingInterval):
+		case <-renewals:
+			p.object.pool.node.RenewNames(p.object.name)
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
@@ -21,31 +22,50 @@ import (
 const (
 	dialTimeout  = 10 * time.Second
 	maxErrorText = 200
+
+	durableHeader      = "Hyroute-Durable"
+	onlyListenerHeader = "Hyroute-If-Listening"
+	listeningHeader    = "Hyroute-Listening"
 )
 
 var noRedirects = &http.Client{
 	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 }
 
+var errNotListening = errors.New("the object is no longer listening")
+
+// dialTerms is what a dial tells the object (docs/internals/worker-protocol.md#listening-objects).
+type dialTerms struct {
+	durable      bool // the node also dials a listening object after a restart
+	onlyListener bool // nobody has asked for the object, so it must not be created
+}
+
 // dialWorker opens an authenticated socket to an object. The object's name, which a client chose, never becomes part of
 // the URL.
-func dialWorker(ctx context.Context, w *destinations.Worker, domain, name string) (*websocket.Conn, error) {
+func dialWorker(
+	ctx context.Context, w *destinations.Worker, domain, name string, terms dialTerms,
+) (conn *websocket.Conn, listening bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	c := newCredential(domain, name)
-	conn, response, err := websocket.Dial(ctx, w.URL, &websocket.DialOptions{
-		HTTPClient: noRedirects, HTTPHeader: http.Header{"Authorization": {c.header(purposeDial, w.Secret)}},
-	})
+	header := http.Header{
+		"Authorization":    {c.header(purposeDial, w.Secret)},
+		durableHeader:      {strconv.FormatBool(terms.durable)},
+		onlyListenerHeader: {strconv.FormatBool(terms.onlyListener)},
+	}
+	conn, response, err := websocket.Dial(ctx, w.URL, &websocket.DialOptions{HTTPClient: noRedirects, HTTPHeader: header})
 	switch {
+	case response != nil && response.StatusCode == http.StatusGone && response.Header.Get(listeningHeader) == "false":
+		return nil, false, errNotListening
 	case err != nil && response != nil && response.StatusCode != http.StatusSwitchingProtocols:
-		return nil, describeRefusal(response)
+		return nil, false, describeRefusal(response)
 	case err != nil:
-		return nil, err
+		return nil, false, err
 	case !c.verify(purposeAccept, w.Secret, response.Header.Get(proofHeader)):
 		conn.CloseNow()
-		return nil, errors.New("the worker did not prove that it has the secret")
+		return nil, false, errors.New("the worker did not prove that it has the secret")
 	}
-	return conn, nil
+	return conn, response.Header.Get(listeningHeader) == "true", nil
 }
 
 func describeRefusal(response *http.Response) error {

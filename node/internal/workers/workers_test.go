@@ -35,6 +35,13 @@ func acceptWith(secret string, sockets chan<- *websocket.Conn, options *websocke
 	}
 }
 
+// onlyNode is a single node that a handler stands in for.
+type onlyNode struct{ http.Handler }
+
+func (onlyNode) Wake(string)       {}
+func (onlyNode) Dials(string) bool { return true }
+func (onlyNode) RenewNames(string) {}
+
 func TestCheckNamesTheKey(t *testing.T) {
 	for want, change := range map[string]func(*destinations.Worker){
 		"<nil>":          func(*destinations.Worker) {},
@@ -66,7 +73,8 @@ func TestDialFailsWithTheCause(t *testing.T) {
 		"did not prove":              acceptWith("another secret", make(chan *websocket.Conn, 1), nil),
 	} {
 		w := serveWorker(t, handler)
-		if _, err := dialWorker(t.Context(), &w, "localhost", "chat-1"); !strings.Contains(fmt.Sprint(err), want) {
+		_, _, err := dialWorker(t.Context(), &w, "localhost", "chat-1", dialTerms{})
+		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
@@ -79,7 +87,7 @@ func TestDialsAreBounded(t *testing.T) {
 		<-r.Context().Done()
 	})
 	w.MaxObjects = 2 * maxParallelDials
-	p := newPool(w, "localhost", nil, slog.New(slog.DiscardHandler))
+	p := newPool(w, "localhost", nil, newListeners(nil), slog.New(slog.DiscardHandler))
 	defer p.close()
 	for i := range 1000 {
 		p.wake(fmt.Sprint("chat-", i))
@@ -99,7 +107,7 @@ func TestBatchesKeepOrderAndOmitICE(t *testing.T) {
 	const ice = `{"id":0,"type":"update","from":"mn:/session","to":"mn:/client","body":{"iceServers":[]}}`
 	objects, nodes := make(chan *websocket.Conn, 1), make(chan *websocket.Conn, 1)
 	w := serveWorker(t, acceptWith(secret, objects, nil))
-	p := newPool(w, "localhost", acceptWith("", nodes, nil), slog.New(slog.DiscardHandler))
+	p := newPool(w, "localhost", onlyNode{acceptWith("", nodes, nil)}, newListeners(nil), slog.New(slog.DiscardHandler))
 	defer p.close()
 	p.wake("chat-1")
 	object, node := <-objects, <-nodes
@@ -129,7 +137,7 @@ func TestAnsweredMessagesNeedNoPing(t *testing.T) {
 	var pings atomic.Int32
 	counted := func(context.Context, []byte) bool { return pings.Add(1) > 0 }
 	w := serveWorker(t, acceptWith(secret, objects, &websocket.AcceptOptions{OnPingReceived: counted}))
-	p := newPool(w, "localhost", acceptWith("", nodes, nil), slog.New(slog.DiscardHandler))
+	p := newPool(w, "localhost", onlyNode{acceptWith("", nodes, nil)}, newListeners(nil), slog.New(slog.DiscardHandler))
 	defer p.close()
 	p.wake("chat-1")
 	from, to := <-nodes, <-objects

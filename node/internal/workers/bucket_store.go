@@ -1,0 +1,109 @@
+package workers
+
+import (
+	"context"
+	"encoding/base64"
+	"strings"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/hyroute/hyroute/node/internal/cluster/natsconn"
+)
+
+const (
+	bucketPurpose = "objects"
+	bucketTimeout = 10 * time.Second // for each request
+)
+
+// A bucketStore has a key for each name. It purges the keys that it removes, so that they leave no tombstone.
+type bucketStore struct {
+	conn   *natsconn.Conn
+	bucket jetstream.KeyValue
+	stream jetstream.Stream // nil until the first use
+
+	names   map[string]bool
+	version bucketVersion // of names
+}
+
+// A bucketVersion changes with each write and each purge.
+type bucketVersion struct{ lastSequence, messages uint64 }
+
+// NewBucketStore returns the Store that the nodes of a cluster share.
+func NewBucketStore(conn *natsconn.Conn) Store {
+	return &bucketStore{conn: conn, names: map[string]bool{}}
+}
+
+func (s *bucketStore) open(ctx context.Context) (err error) {
+	if s.stream != nil {
+		return nil
+	}
+	s.bucket, err = s.conn.LargeBucket(ctx, jetstream.KeyValueConfig{Bucket: bucketPurpose}, natsconn.RegistryShare)
+	if err != nil {
+		return err
+	}
+	s.stream, err = s.conn.JetStream.Stream(ctx, s.conn.BucketStream(bucketPurpose))
+	return err
+}
+
+func (s *bucketStore) subject(key string) string { return "$KV." + s.bucket.Bucket() + "." + key }
+
+// Load implements Store.
+func (s *bucketStore) Load(ctx context.Context) (map[string]bool, error) {
+	err := s.request(ctx, s.refresh)
+	return s.names, err
+}
+
+func (s *bucketStore) refresh(ctx context.Context) error {
+	info, err := s.stream.Info(ctx)
+	if err != nil {
+		return err
+	}
+	version := bucketVersion{info.State.LastSeq, info.State.Msgs}
+	if version == s.version {
+		return nil
+	}
+	info, err = s.stream.Info(ctx, jetstream.WithSubjectFilter(s.subject("*")))
+	if err != nil {
+		return err
+	}
+	s.version = version
+	clear(s.names)
+	for subject := range info.State.Subjects {
+		name, err := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(subject, s.subject("")))
+		if err == nil {
+			s.names[string(name)] = true
+		}
+	}
+	return nil
+}
+
+// Change implements Store.
+func (s *bucketStore) Change(ctx context.Context, changes map[string]bool) error {
+	for name, listening := range changes {
+		key := base64.RawURLEncoding.EncodeToString([]byte(name))
+		err := s.request(ctx, func(ctx context.Context) error { return s.write(ctx, key, listening) })
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *bucketStore) write(ctx context.Context, key string, listening bool) error {
+	if !listening {
+		return s.stream.Purge(ctx, jetstream.WithPurgeSubject(s.subject(key)))
+	}
+	_, err := s.bucket.Put(ctx, key, nil)
+	return err
+}
+
+// request opens the bucket if necessary, and repeats a call through an election.
+func (s *bucketStore) request(ctx context.Context, call func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, bucketTimeout)
+	defer cancel()
+	if err := s.open(ctx); err != nil {
+		return err
+	}
+	return natsconn.Retry(ctx, call)
+}

@@ -1,0 +1,71 @@
+package workers
+
+import (
+	"context"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/hyroute/hyroute/internal/sleep"
+)
+
+const (
+	redialInterval = 500 * time.Millisecond // a room waits only a few seconds for the members of a failed node
+	syncInterval   = 2 * time.Second
+	syncPause      = 100 * time.Millisecond // lets changes share a write
+	lastSaveTime   = time.Second
+)
+
+// startRedialling starts the goroutines that keep listening objects connected. mu is held.
+func (d *Dialer) startRedialling() {
+	ctx, stop := context.WithCancel(context.Background())
+	d.stop = stop
+	d.tasks.Go(func() { d.followStore(ctx) })
+	d.tasks.Go(func() {
+		for sleep.For(ctx, redialInterval) == nil {
+			d.redial()
+		}
+	})
+}
+
+// followStore keeps the list of listeners and its store alike.
+func (d *Dialer) followStore(ctx context.Context) {
+	warnings := rate.Sometimes{Interval: time.Minute}
+	for ctx.Err() == nil {
+		err := d.listeners.sync(ctx)
+		if err != nil && ctx.Err() == nil {
+			warnings.Do(func() { d.logger.Warn("cannot store which objects to dial after a restart", "error", err) })
+		}
+		d.relist()
+		select {
+		case <-d.listeners.changed:
+			sleep.For(ctx, syncPause)
+		case <-time.After(syncInterval):
+		case <-ctx.Done():
+		}
+	}
+	last, cancel := context.WithTimeout(context.Background(), lastSaveTime)
+	defer cancel()
+	d.listeners.save(last) // an object that this misses asks for a dial when its socket ends
+}
+
+// relist restores the names of connected listeners, which a late write of their previous node may have removed.
+func (d *Dialer) relist() {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	for _, p := range d.pools {
+		p.relist()
+	}
+}
+
+// redial connects the listening objects that are this node's to dial, and that no node has.
+func (d *Dialer) redial() {
+	for _, name := range d.listeners.list() {
+		d.mu.RLock()
+		p := d.pools[d.workers.Find(name)]
+		d.mu.RUnlock()
+		if p != nil && !p.has(name) && p.node.Dials(name) {
+			p.redial(name)
+		}
+	}
+}
