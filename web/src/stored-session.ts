@@ -9,6 +9,7 @@ import type { Loop } from "./core/loop.ts";
 import { Machine } from "./core/machine.ts";
 import type { Door } from "./core/module.ts";
 import type { Outbox, Posted } from "./core/outbox.ts";
+import type { Hibernation } from "./layers/hibernation.ts";
 import type { Runtime } from "./runtime.ts";
 import { type NodeUrls, start } from "./startup.ts";
 import { Committer } from "./storage/committer.ts";
@@ -35,6 +36,7 @@ export interface ResumePoint {
 /** Additions for a platform that suspends programs. */
 export interface SessionHooks {
   resume?: ResumePoint | undefined;
+  hibernation?: Hibernation;
   /** Stores the prekeys and receive keys with the sessions, so that peers need no new keys after a suspension. */
   keepsKeys?: boolean;
   /** An event is about to be queued for the core. */
@@ -54,6 +56,10 @@ export class StoredSession implements SavedSession {
   former: Former | undefined;
   /** @internal */
   keys: SavedKeys | undefined;
+  /** @internal */
+  previous: Pick<SessionState, "runtime" | "domain" | "wall" | "now" | "keys" | "resources"> | undefined;
+  /** @internal */
+  readonly hibernation: Hibernation | undefined;
   readonly restored: Restored[] = [];
   /** Also the time of the latest snapshot, once this run has stored one. */
   wall = Date.now();
@@ -62,7 +68,6 @@ export class StoredSession implements SavedSession {
   readonly #records: SessionRecords;
   readonly #committer: Committer;
   readonly #started = deferred();
-  #previous: Pick<SessionState, "runtime" | "domain" | "wall" | "now" | "keys"> | undefined;
   #taken: number[] = [];
   #outbox!: Outbox;
   #hasLocal = false;
@@ -71,6 +76,7 @@ export class StoredSession implements SavedSession {
   constructor(store: Store, hooks: SessionHooks = {}) {
     this.#store = store;
     this.#hooks = hooks;
+    this.hibernation = hooks.hibernation;
     this.#records = new SessionRecords(store);
     this.#committer = new Committer(store, {
       flush: () => this.client.loop.flush(),
@@ -78,6 +84,11 @@ export class StoredSession implements SavedSession {
       // Finishing a message from the runtime to itself also changes the outbox.
       writeTaken: (deliveries) => !this.#hasLocal && this.#tryWrite(() => this.#records.writeTaken(deliveries)),
     });
+  }
+
+  /** The core continues the previous run, on that run's socket. */
+  get continues(): boolean {
+    return !!this.previous && this.#hooks.resume?.wall === this.previous.wall;
   }
 
   /** Resolves once the core runs, so that every message is stored in the task that sends it. */
@@ -90,9 +101,9 @@ export class StoredSession implements SavedSession {
       await this.#store.open?.((text) => warning({ code: "session-not-kept", text }));
       this.#open = true;
       this.#read();
-      if (this.#hooks.keepsKeys && options.encryption !== "off") this.keys = new SavedKeys(this.#previous?.keys);
+      if (this.#hooks.keepsKeys && options.encryption !== "off") this.keys = new SavedKeys(this.previous?.keys);
       const seed = options.seed ?? this.#records.seed();
-      const domain = options.domain ?? this.#previous?.domain;
+      const domain = options.domain ?? this.previous?.domain;
       const runtime = await start(
         url,
         { ...options, store: this.#store, seed, domain, WebSocket, direct: false },
@@ -114,7 +125,7 @@ export class StoredSession implements SavedSession {
   }
 
   name(runtime: string): void {
-    const before = this.#previous?.runtime ?? runtime;
+    const before = this.previous?.runtime ?? runtime;
     if (before === runtime) return;
     if (before.split("/").pop() !== runtime.split("/").pop()) throw new Error(`it needs the key of ${before}`);
     const text = `the stored message was sent as ${before}, but the node now has another domain`;
@@ -124,7 +135,7 @@ export class StoredSession implements SavedSession {
       posted.reject(error);
       this.former?.posted.delete(msg);
     }
-    this.former = this.#previous = undefined;
+    this.former = this.previous = undefined;
   }
 
   begun(): void {
@@ -132,8 +143,8 @@ export class StoredSession implements SavedSession {
   }
 
   revive(door: Door): [Machine, string, string] | undefined {
-    if (!this.former || !this.#previous) return undefined;
-    const { now, wall, domain } = this.#previous;
+    if (!this.former || !this.previous) return undefined;
+    const { now, domain } = this.previous;
     const { resume } = this.#hooks;
     let { snapshot } = this.former;
     try {
@@ -144,7 +155,7 @@ export class StoredSession implements SavedSession {
         snapshot = door.snapshot();
       }
       const [core] = Machine.open(door, snapshot);
-      if (resume?.wall !== wall) return [core, resumedTrace, ""];
+      if (!resume || !this.continues) return [core, resumedTrace, ""];
       return [
         core,
         resumedTrace,
@@ -165,7 +176,9 @@ export class StoredSession implements SavedSession {
     };
   }
 
-  save(): void {
+  /** With `changed`, it writes even if the core has taken no step since the last commit. */
+  save(changed?: boolean): void {
+    if (changed) this.#committer.stepped();
     this.#committer.commit();
   }
 
@@ -184,7 +197,7 @@ export class StoredSession implements SavedSession {
   #read(): void {
     const state = this.#records.read(this.restored);
     if (!state) return;
-    this.#previous = state;
+    this.previous = state;
     this.#taken = this.#records.readTaken();
     this.wall = Math.max(Date.now(), state.wall + minRunDistance);
     this.former = { ...state, now: state.now + Math.max(0, Date.now() - state.wall), early: [] };
@@ -218,7 +231,7 @@ export class StoredSession implements SavedSession {
     const keys = this.keys?.save();
     const state = { ...core, ...outbox, runtime: url, domain: confirmed ? domain : undefined, wall: this.wall, keys };
     return this.#tryWrite(() => {
-      this.#records.write(state);
+      this.#records.write({ ...state, resources: this.hibernation?.save() });
       this.#hooks.stored?.();
     });
   }

@@ -114,7 +114,7 @@ export class Client {
       endpoints: this.endpoints,
       readiness: this.readiness,
       direct: !!options.RTCPeerConnection,
-      hibernates: "supervised" in options.WebSocket,
+      hibernation: act?.hibernation,
       privacy: options.privacy,
       own: () => this.own,
       login: () => options.first.stub.login,
@@ -272,6 +272,9 @@ export class Client {
     const { message, id = probeId, at } = handover;
     const inbox = this.endpoints.get(at);
     const layer = id === probeId && this.layers.owner(message.code);
+    const needsListener = !!layer || message.code === undefined;
+    const held = needsListener && this.port.hibernation?.hold(at, () => this.#route(handover));
+    if (held) return;
     if (layer) layer.receive!(message, (taken) => this.#answer(handover, taken ? undefined : "refused"));
     else if (message.code !== undefined) {
       this.#answer(handover);

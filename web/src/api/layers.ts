@@ -1,7 +1,7 @@
 import type { HyrouteError } from "../base/errors.ts";
 import type { Layer, Port } from "../layers/port.ts";
 import { DestinationService } from "../layers/queues/destination-service.ts";
-import { isLeave } from "../layers/queues/requests.ts";
+import { isControlRequest } from "../layers/queues/requests.ts";
 import { Rooms } from "../layers/rooms/room.ts";
 import { restoredAppends } from "../layers/rooms/stored/restored.ts";
 import { packetCode } from "../layers/rooms/wire.ts";
@@ -20,7 +20,7 @@ export function isLayerTraffic({ from, to }: { from: string; to: string }): bool
 export function restoredByApplication(port: Port, saved: readonly Restored[] = []): Restored[] {
   const appends = restoredAppends(saved.filter(isLayerTraffic));
   receiveAnswers(port, appends);
-  return [...saved.filter((message) => !isLayerTraffic(message) && !isLeave(message)), ...appends];
+  return [...saved.filter((message) => !isLayerTraffic(message) && !isControlRequest(message)), ...appends];
 }
 
 /** Opens the addresses of the previous run's logs until their answers have come, which would otherwise be refused. */
@@ -56,6 +56,7 @@ export class Layers {
 
   /** Flushes and leaves. Undefined if there is nothing to wait for. */
   close(error: HyrouteError): Promise<void> | undefined {
+    if (this.#ended) return undefined;
     this.#ended = error;
     return this.#used.length > 0 ? closeLayers(this.#port, this.#used) : undefined;
   }

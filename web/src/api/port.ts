@@ -6,6 +6,7 @@ import { defaultDeadline, type RequestOptions, type Sent } from "../base/options
 import type { Policy } from "../base/policy.ts";
 import { probeId } from "../core/call.ts";
 import type { Home } from "../core/home.ts";
+import type { Hibernation } from "../layers/hibernation.ts";
 import type {
   Change,
   Endpoint,
@@ -39,7 +40,7 @@ export interface PortOptions {
   endpoints: EndpointTable;
   readiness: Readiness;
   direct: boolean;
-  hibernates: boolean;
+  hibernation: Hibernation | undefined;
   privacy: Privacy;
   /** The runtime's own endpoint. */
   own(): Inbox;
@@ -56,6 +57,7 @@ export class RuntimePort implements Port {
   readonly inboxes = new WeakSet<Inbox>();
   /** Rules out datagrams and feeds on the socket. They bypass the core, which applies the policy. */
   hasPolicy = false;
+  readonly hibernation: Hibernation | undefined;
   readonly #options: PortOptions;
   readonly #run = Math.random().toString(36).slice(2);
   readonly #watchers = new Set<(change: Change) => void>();
@@ -63,10 +65,12 @@ export class RuntimePort implements Port {
   #renewal: { at: number; done: Promise<void> } | undefined;
   #stopped: HyrouteError | undefined;
   #addressRules = false;
+  #up = false;
 
   constructor(options: PortOptions) {
     const { emitter, home } = options;
     this.#options = options;
+    this.hibernation = options.hibernation;
     // A node that reports lost state makes these hints needless, and each visitor would wake all rooms and consumers.
     const hint = (): void => {
       if (!options.notifies()) this.tell("reset");
@@ -74,7 +78,9 @@ export class RuntimePort implements Port {
     emitter.on("presence", hint);
     emitter.on("reset", hint);
     emitter.on("status", (event) => {
-      if (event.kind === "node" && event.domain === home.domain) this.tell(event.status === "live" ? "up" : "down");
+      if (event.kind !== "node" || event.domain !== home.domain) return;
+      this.#up = event.status === "live";
+      this.tell(this.#up ? "up" : "down");
     });
   }
 
@@ -89,7 +95,14 @@ export class RuntimePort implements Port {
     const state = readiness.nodeOf(home.url);
     const error = typeof state === "object" ? state : undefined;
     const opening = state === false && home.confirmed;
-    return { connected: state === true, opening, renewable: login().renewable, notifies: notifies(), error };
+    return {
+      connected: state === true,
+      up: this.#up,
+      opening,
+      renewable: login().renewable,
+      notifies: notifies(),
+      error,
+    };
   }
 
   progress(): Progress {
@@ -158,8 +171,8 @@ export class RuntimePort implements Port {
     if (this.#addressRules || switchesFeeds) this.tell("recheck");
   }
 
-  feedMode(mayIdle?: boolean): "encrypted" | "plain" | undefined {
-    if (this.hasPolicy || (mayIdle && this.#options.hibernates)) return undefined;
+  feedMode(): "encrypted" | "plain" | undefined {
+    if (this.hasPolicy || this.hibernation) return undefined;
     return this.#options.privacy.mode === "off" ? "plain" : "encrypted";
   }
 

@@ -1,4 +1,5 @@
 import { hasPendingMessages } from "../storage/session-records.ts";
+import type { Listening } from "./listening.ts";
 import type { AlarmStorage } from "./platform.ts";
 import type { SqlStore } from "./sql-store.ts";
 
@@ -33,6 +34,7 @@ interface Stored {
 export class Alarms implements AlarmStorage {
   readonly #platform: AlarmStorage;
   readonly #store: SqlStore;
+  readonly #listening: Listening;
   readonly #adoption: Promise<void> | undefined;
   #runtime: number | undefined;
   // The platform's alarm, if there is one, was set before the class extended HyrouteObject.
@@ -40,9 +42,10 @@ export class Alarms implements AlarmStorage {
   // The stored retry count while the application's handler runs. Setting the alarm again changes the stored one.
   #running: number | undefined;
 
-  constructor(platform: AlarmStorage, store: SqlStore) {
+  constructor(platform: AlarmStorage, store: SqlStore, listening: Listening) {
     this.#platform = platform;
     this.#store = store;
+    this.#listening = listening;
     this.#inherited = !store.has("alarms") && !store.has("state");
     if (this.#inherited) this.#adoption = platform.getAlarm().then((time) => this.#adopt(time));
   }
@@ -54,7 +57,7 @@ export class Alarms implements AlarmStorage {
 
   set runtime(time: number) {
     this.#runtime = time;
-    void this.#update();
+    void this.update();
   }
 
   /** The application's handler runs. Until it ends, the platform fires no other alarm. */
@@ -91,9 +94,11 @@ export class Alarms implements AlarmStorage {
     const { application = Infinity, retryCount = 0, scheduledTime = application } = this.#stored;
     // The next alarm is set first, which covers a failure or an eviction from here on.
     if ((this.#runtime ?? now) <= now) this.#runtime = pending ? now + recoveryDelay : undefined;
+    const checked = this.#listening.checkAt <= now && this.#listening.check();
     if (application > now) {
-      if (this.#next() < Infinity) void this.#update();
-      return pending ? resume() : undefined;
+      if (this.#next() < Infinity) void this.update();
+      await Promise.all([checked, pending && resume()]);
+      return;
     }
     const retry = retryCount < maxRetries ? now + firstRetry * 2 ** retryCount : undefined;
     this.#running = retryCount + 1;
@@ -106,6 +111,7 @@ export class Alarms implements AlarmStorage {
       console.error(error);
     }
     this.#running = undefined;
+    await checked;
   }
 
   get #stored(): Stored {
@@ -125,15 +131,16 @@ export class Alarms implements AlarmStorage {
   #setApplication(stored: Stored): Promise<void> {
     // An empty record would keep the storage of a destroyed object from being freed.
     if (stored.application || this.#store.has("alarms")) this.#store.putJson("alarms", stored);
-    return this.#update();
+    return this.update();
   }
 
   #next(): number {
     const runtime = this.#runtime ?? (hasPendingMessages(this.#store) ? Date.now() + recoveryDelay : Infinity);
-    return Math.min(this.#stored.application ?? Infinity, runtime);
+    return Math.min(this.#stored.application ?? Infinity, runtime, this.#listening.checkAt);
   }
 
-  #update(): Promise<void> {
+  /** Sets the platform's alarm to the earliest time that is wanted. */
+  update(): Promise<void> {
     this.#inherited = false;
     const next = this.#next();
     return next === Infinity ? this.#platform.deleteAlarm() : this.#platform.setAlarm(next);

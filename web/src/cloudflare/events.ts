@@ -27,7 +27,8 @@ export function interceptEvents(object: Handlers, host: ObjectRuntime): void {
     (handler: SocketEnded | undefined): SocketEnded =>
     async (socket, ...details) => {
       if (host.link.owns(socket)) return host.link.closed();
-      if (!handler || isNodeSocket(socket)) return;
+      if (isNodeSocket(socket)) return host.listening.socketEnded();
+      if (!handler) return;
       if (!host.destroyed) await host.start();
       await handler.call(object, socket, ...details);
     };

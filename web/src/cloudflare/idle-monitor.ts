@@ -3,7 +3,9 @@ import type { Event } from "../base/lines.ts";
 import { defaultDeadline } from "../base/options.ts";
 import type { StoredSession } from "../stored-session.ts";
 import { type Alarms, recoveryDelay } from "./alarms.ts";
+import { type Listening, listensElsewhere } from "./listening.ts";
 import type { NodeLink } from "./node-link.ts";
+import type { Resources } from "./resources.ts";
 
 const checkInterval = 500;
 // Usually this alarm finds nothing left to do. It comes early, because the platform counts idle time from it.
@@ -20,21 +22,33 @@ const retryEvents = new Set([
   "registry-answered",
 ]);
 
+interface Host {
+  readonly link: NodeLink;
+  readonly alarms: Alarms;
+  readonly listening: Listening;
+}
+
 /** Any timer prevents hibernation. This stops the core's timer when the runtime is idle, and sets an alarm instead. */
 export class IdleMonitor {
   readonly #session: StoredSession;
   readonly #link: NodeLink;
   readonly #alarms: Alarms;
+  readonly #listening: Listening;
+  readonly #resources: Resources;
+  // Since when a transient resource has kept the object awake. Infinity after the warning.
+  #awakeSince: number | undefined;
   #timer: Timer | undefined;
   #active = false;
   #posted = false;
   readonly #stubs = new Set<number>();
   #suspendedWake: number | undefined;
 
-  constructor(session: StoredSession, link: NodeLink, alarms: Alarms) {
+  constructor(session: StoredSession, resources: Resources, { link, alarms, listening }: Host) {
     this.#session = session;
     this.#link = link;
     this.#alarms = alarms;
+    this.#listening = listening;
+    this.#resources = resources;
   }
 
   observe(event: Event): void {
@@ -57,6 +71,23 @@ export class IdleMonitor {
     this.#posted = false;
   }
 
+  /** Tells the node whether the object must stay connected. */
+  reviewListening(): void {
+    const { client } = this.#session;
+    if (client.ended) return;
+    const listens = this.#resources.receiving || listensElsewhere(client);
+    if (listens || !this.#resources.starting) this.#listening.set(listens);
+  }
+
+  // The platform evicts an instance that has no events, even if it has a timer.
+  #stayAwake(transient: string, now: number): void {
+    if (this.#alarms.runtime === Infinity) this.#alarms.runtime = now + retryInterval;
+    this.#awakeSince ??= now;
+    if (now - this.#awakeSince < retryInterval) return;
+    this.#awakeSince = Infinity;
+    console.warn(`hyroute: the ${transient} keeps the object awake; set it up in onStart, so that it can hibernate`);
+  }
+
   #setAlarm(time: number): void {
     if (this.#session.pending().length > 0) this.#alarms.runtime = time;
   }
@@ -70,12 +101,16 @@ export class IdleMonitor {
     const deadline = pending.reduce((first, [, at]) => (at > now ? Math.min(first, at) : first), Infinity);
     const awaited = deadline <= now + defaultDeadline || pending.some(([{ call, id }]) => call && id !== undefined);
     const handling = this.#alarms.busy || client.endpoints.list().some((inbox) => inbox.runs.length > 0);
-    if (this.#active || awaited || handling || this.#link.connecting) {
+    const { transient, busy } = this.#resources;
+    this.reviewListening();
+    if (transient) this.#stayAwake(transient, now);
+    else this.#awakeSince = undefined;
+    if (this.#active || awaited || handling || transient || busy || this.#link.connecting) {
       this.#active = false;
       this.#timer = startTimer(checkInterval, this.#check);
       return;
     }
-    this.#session.save();
+    this.#resources.saveIdle();
     // Early enough to be running when the deadline passes.
     this.#setAlarm(Math.min(deadline - recoveryDelay, now + retryInterval));
     this.#suspend();

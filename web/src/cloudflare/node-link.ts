@@ -61,21 +61,27 @@ function attachmentOf(socket: WebSocket): Attachment["hyroute"] | undefined {
   return ((socket as HibernatableSocket).deserializeAttachment() as Attachment | null)?.hyroute;
 }
 
+export interface LinkHooks {
+  requestDial(): Promise<void>;
+  /** The socket has ended, and no other replaces it. */
+  lost(): void;
+}
+
 /** Presents the socket that a node opened to the object as if the runtime had opened it. */
 export class NodeLink {
   readonly #sentAcks = new SentAcks();
   readonly #ctx: ObjectState;
   readonly #store: SqlStore;
-  readonly #requestDial: () => Promise<void>;
+  readonly #hooks: LinkHooks;
   #connection: Connection | undefined;
   #port: Port | undefined;
   #resume: ResumePoint | undefined;
   #held = true;
 
-  constructor(ctx: ObjectState, store: SqlStore, requestDial: () => Promise<void>) {
+  constructor(ctx: ObjectState, store: SqlStore, hooks: LinkHooks) {
     this.#ctx = ctx;
     this.#store = store;
-    this.#requestDial = requestDial;
+    this.#hooks = hooks;
     for (const socket of nodeSockets(ctx)) {
       const { domain, resume, facts } = attachmentOf(socket)!;
       if (resume && socket.readyState === 1) {
@@ -84,6 +90,10 @@ export class NodeLink {
         this.#resume = resume;
       } else close(socket, closeNormal);
     }
+  }
+
+  get connected(): boolean {
+    return !!this.#connection;
   }
 
   /** The runtime is waiting for the node to dial. */
@@ -125,11 +135,11 @@ export class NodeLink {
   }
 
   /** Replaces the current socket, which may be dead. Returns the node's end of the new one. */
-  accept(domain: string): WebSocket {
+  accept(domain: string, recheck: boolean): WebSocket {
     if (this.#connection) this.#end(closeReplaced);
     const { 0: theirs, 1: ours } = new WebSocketPair();
     this.#ctx.acceptWebSocket(ours, [tag]);
-    this.#use(ours, domain, new SocketState(this.#store), false);
+    this.#use(ours, domain, new SocketState(this.#store, { recheck }), false);
     this.#mark(undefined);
     return theirs;
   }
@@ -141,6 +151,11 @@ export class NodeLink {
   /** Whether the runtime's message tells the other side nothing new. When resuming, its `open` does not even leave. */
   repeats(data: string | Bytes): boolean {
     return !!this.#connection?.resuming || isAboutKeys(data) || this.#sentAcks.repeats(data);
+  }
+
+  tellListening(listening: boolean): void {
+    const socket = this.#connection?.socket;
+    if (socket?.readyState === 1) socket.send(listening ? "listening" : "not listening");
   }
 
   received(data: SocketData): void {
@@ -194,7 +209,7 @@ export class NodeLink {
     const fail = (message: string) => this.connecting && this.#port === port && port.onerror?.({ message });
     this.#port = port;
     if (this.#connection) queueMicrotask(() => this.#drain());
-    else this.#requestDial().catch((cause) => fail(messageOf(cause)));
+    else this.#hooks.requestDial().catch((cause) => fail(messageOf(cause)));
     if (this.connecting && wait !== undefined) startTimer(wait, () => fail("the node has not connected yet"));
   }
 
@@ -222,9 +237,11 @@ export class NodeLink {
 
   #end(code: number): void {
     const port = this.#port;
+    const lost = this.connected && code !== closeReplaced;
     this.resume();
     if (this.#connection) close(this.#connection.socket, code);
     this.#connection = this.#port = undefined;
+    if (lost) this.#hooks.lost();
     // No close is final for the runtime: the platform guarantees that there is no second instance.
     port?.onclose?.({ code: closeLost });
   }

@@ -1,4 +1,4 @@
-import type { Warning } from "../base/errors.ts";
+import { HyrouteError, type Warning } from "../base/errors.ts";
 import type { Message } from "../base/message.ts";
 import { badOption } from "../base/options.ts";
 import type { ConnectOptions } from "../connect.ts";
@@ -8,9 +8,11 @@ import { StoredSession } from "../stored-session.ts";
 import { Alarms } from "./alarms.ts";
 import module from "./hyroute.wasm";
 import { IdleMonitor } from "./idle-monitor.ts";
+import { Listening } from "./listening.ts";
 import { NodeLink } from "./node-link.ts";
 import type { ObjectState } from "./platform.ts";
 import { type Identity, Rendezvous, silenceTimeout } from "./rendezvous.ts";
+import { Resources } from "./resources.ts";
 import { platformStorage } from "./shared-storage.ts";
 import { SqlStore } from "./sql-store.ts";
 
@@ -32,6 +34,7 @@ export class ObjectRuntime {
   readonly alarms: Alarms;
   readonly rendezvous: Rendezvous;
   readonly link: NodeLink;
+  readonly listening: Listening;
   /** Nothing is stored, and only a new event may change that. */
   destroyed = false;
   readonly #application: Application;
@@ -41,6 +44,8 @@ export class ObjectRuntime {
   #me: Runtime | undefined;
   #identity: Identity | undefined;
   #session: StoredSession | undefined;
+  // Undefined once the runtime was interrupted.
+  #resources: Resources | undefined;
   #starting: Promise<Runtime> | undefined;
   #destroying: Promise<unknown> | undefined;
   #started = false;
@@ -52,9 +57,19 @@ export class ObjectRuntime {
     this.#application = application;
     // The reset also undoes the writes of the handlers whose messages could not be marked as handled.
     this.store = new SqlStore(ctx.storage, (cause) => ctx.abort(storeError("write to", cause).message));
-    this.alarms = new Alarms(platform, this.store);
+    const requestDial = (): Promise<void> => this.rendezvous.requestDial();
+    this.listening = new Listening(this.store, {
+      requestDial,
+      connected: () => this.link.connected,
+      durable: () => !!this.rendezvous.durable,
+      tellNode: (listening) => {
+        if (this.#nodeKeepsListeners) this.link.tellListening(listening);
+      },
+      rescheduled: () => void this.alarms.update(),
+    });
+    this.alarms = new Alarms(platform, this.store, this.listening);
     this.rendezvous = new Rendezvous(env, this.store, ctx.id.name);
-    this.link = new NodeLink(ctx, this.store, () => this.rendezvous.requestDial());
+    this.link = new NodeLink(ctx, this.store, { requestDial, lost: () => this.listening.socketEnded() });
   }
 
   /** The runtime runs, and `onStart` has finished. */
@@ -89,9 +104,12 @@ export class ObjectRuntime {
 
   /** Answers a dial. A runtime that started offline, without its name or with another domain, has to start again. */
   answer(request: Request): Promise<Response> {
-    return this.rendezvous.answer(request, (domain) => {
-      if (this.#identity?.name !== this.rendezvous.name || this.#identity.domain !== domain) void this.#me?.close();
-      return this.link.accept(domain);
+    const listens = (): boolean => this.listening.active;
+    return this.rendezvous.answer(request, listens, (domain) => {
+      if (this.#identity?.name !== this.rendezvous.name || this.#identity.domain !== domain) void this.#interrupt();
+      const socket = this.link.accept(domain, this.#nodeKeepsListeners);
+      this.listening.dialled();
+      return socket;
     });
   }
 
@@ -123,6 +141,7 @@ export class ObjectRuntime {
     if (this.#starting && !this.#me) await this.call(async () => {}).catch(() => {});
     const deleting = Promise.resolve(this.#me?.close()).then(() => {
       this.destroyed = true;
+      this.listening.set(false);
       this.link.dismiss();
       return Promise.all([this.alarms.clear(), this.#deleteAll()]);
     });
@@ -133,6 +152,20 @@ export class ObjectRuntime {
   // The runtime, unless it has yet to start or has ended.
   get #running(): Runtime | undefined {
     return this.#session?.client.ended ? undefined : this.#me;
+  }
+
+  get #nodeKeepsListeners(): boolean {
+    return this.rendezvous.durable !== undefined;
+  }
+
+  /** Closes the runtime as an eviction would: the next run continues its consumers, rooms and logs. */
+  async #interrupt(): Promise<void> {
+    if (this.#running) {
+      this.#resources?.freeze();
+      this.#resources = undefined;
+      this.#session?.client.layers.stop(new HyrouteError("closed", "this runtime is closed"));
+    }
+    await this.#me?.close();
   }
 
   #unlessRefused<T>(me: Runtime, action: (me: Runtime) => Promise<T>): Promise<T> {
@@ -154,7 +187,9 @@ export class ObjectRuntime {
     await this.rendezvous.introduce();
     this.#identity = this.rendezvous.identity;
     const { url, name, domain } = this.#identity;
-    const session = new StoredSession(this.store, {
+    const resources = new Resources(() => session, this.listening.lostAt);
+    const session: StoredSession = new StoredSession(this.store, {
+      hibernation: resources,
       resume: this.link.resume(),
       keepsKeys: true,
       active: (event) => idle.observe(event),
@@ -162,23 +197,31 @@ export class ObjectRuntime {
       repeats: (data) => this.link.repeats(data),
       stored: () => idle.stored(),
     });
-    const idle: IdleMonitor = new IdleMonitor(session, this.link, this.alarms);
+    const idle: IdleMonitor = new IdleMonitor(session, resources, this);
     const WebSocket = this.link.socketClass(url, this.rendezvous.dialled ? silenceTimeout : 0);
     const given = { warning: logWarning, ...options, ...(name && { name }), module, domain, WebSocket };
     const me = await session.connect(url, given);
     this.#session = session;
     this.#me = me;
+    this.#resources = resources;
+    const { port } = session.client;
+    port.watch(() => {
+      const closedByApplication = port.stopped()?.code === "closed" && this.#resources === resources;
+      if (closedByApplication) this.listening.set(false);
+    });
     for (const call of this.#calls.splice(0)) call(me);
     // The core does not reconnect after a refusal, but the node dials again when its configuration has changed.
-    me.on("status", (s) => s.kind === "node" && s.domain === domain && s.status === "failed" && me.close());
+    me.on("status", (s) => s.kind === "node" && s.domain === domain && s.status === "failed" && this.#interrupt());
     try {
       const started = this.#application.onStart(me);
       this.link.release();
       await started;
     } catch (error) {
-      await me.close();
+      await this.#interrupt();
       throw error;
     }
+    await resources.finishStart();
+    idle.reviewListening();
     me.on("message", (message) => this.#application.onMessage(message));
     this.#started = true;
     // These were made after the runtime ended during onStart.

@@ -21,6 +21,7 @@ export interface Identity {
 interface Known {
   name?: string | undefined;
   domain?: string;
+  durable?: boolean | undefined;
   /** The dials that are recent enough to be replayed. */
   dials: [nonce: string, time: number][];
 }
@@ -48,6 +49,11 @@ export class Rendezvous {
 
   get dialled(): boolean {
     return !!this.#known.domain;
+  }
+
+  /** Whether the last node remembers listening objects through a restart. Undefined if it knows of none. compat(0.7.0) */
+  get durable(): boolean | undefined {
+    return this.#known.durable;
   }
 
   /** Before the first dial, the domain is a guess. */
@@ -90,7 +96,7 @@ export class Rendezvous {
   }
 
   /** Answers a dial with the socket that `accept` returns. Rejects with `unauthorized`. */
-  async answer(request: Request, accept: (domain: string) => WebSocket): Promise<Response> {
+  async answer(request: Request, listening: () => boolean, accept: (domain: string) => WebSocket): Promise<Response> {
     const secret = setting(this.#env, "HYROUTE_SECRET");
     const credential = await verifyDial(request, secret);
     const proof = await sign("accept", credential, secret);
@@ -99,10 +105,12 @@ export class Rendezvous {
     if ((this.#known.name ?? name) !== name) throw new HyrouteError("unauthorized", `this object is not ${name}`);
     if (dials.some(([used]) => used === nonce)) throw new HyrouteError("unauthorized", "this dial was already used");
     if (request.headers.get("Upgrade") !== "websocket") throw new Error("the request lost its Upgrade header");
-    this.#known = { name, domain, dials: [...dials, [nonce, Number(time)]] };
+    const headers = { "Hyroute-Proof": proof, "Hyroute-Listening": String(listening()) };
+    if (flag(request, "Hyroute-If-Listening") && !listening()) return new Response(null, { status: 410, headers });
+    this.#known = { name, domain, durable: flag(request, "Hyroute-Durable"), dials: [...dials, [nonce, Number(time)]] };
     this.#store.putJson("object", this.#known);
     this.refusal = undefined;
-    const init = { status: 101, webSocket: accept(domain), headers: { "Hyroute-Proof": proof } };
+    const init = { status: 101, webSocket: accept(domain), headers };
     this.#dialled.resolve();
     return new Response(null, init);
   }
@@ -129,6 +137,11 @@ export class Rendezvous {
     const text = `cannot ask the node to connect ${this.name}: ${failures.join("; ")}`;
     throw new HyrouteError("no-message-node", text, { cause });
   }
+}
+
+function flag(request: Request, header: string): boolean | undefined {
+  const value = request.headers.get(header);
+  return value ? value === "true" : undefined;
 }
 
 class Refusal extends Error {}

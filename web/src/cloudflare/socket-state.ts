@@ -15,6 +15,9 @@ export interface SocketFacts {
   user?: string;
   /** The node stores prekeys. */
   prekeys?: boolean;
+  /** The node holds back the notices of lost state that would wake the object in vain. */
+  recheck?: boolean;
+  notifies?: boolean;
   departures: number;
   handles: Record<number, { peer: string; user?: string }>;
 }
@@ -25,9 +28,9 @@ export class SocketState {
   readonly #state: SocketFacts;
   #saved: string;
 
-  constructor(store: SqlStore, resumed?: SocketFacts) {
+  constructor(store: SqlStore, facts?: Partial<SocketFacts>) {
     this.#store = store;
-    this.#state = resumed ?? { departures: 0, handles: {} };
+    this.#state = { departures: 0, handles: {}, ...facts };
     this.#saved = JSON.stringify(this.#state);
   }
 
@@ -46,11 +49,12 @@ export class SocketState {
     } else if (data.includes(session)) {
       const { id, from, type, body } = JSON.parse(data);
       if (from !== session) return data;
-      // Rebuilt without the offers of heartbeats and notices, which would keep the object awake.
+      // Rebuilt without the offer of heartbeats, which would keep the object awake.
       if (type === "handshake") {
         this.#state.prekeys = body.prekeys;
         return this.handshake(body.domain, body.nonce);
       }
+      if (typeof body.notifies === "boolean") this.#state.notifies = body.notifies;
       if (type === "response" && id !== probeId) this.#state.user = body.user;
       else if (body.handle) this.#state.handles[body.handle] = { peer: body.peer, user: body.user };
     }
@@ -58,13 +62,17 @@ export class SocketState {
   }
 
   handshake(domain: string, nonce: string): string {
-    return fromSession("handshake", { domain, nonce, prekeys: this.#state.prekeys });
+    return fromSession("handshake", { domain, nonce, prekeys: this.#state.prekeys, recheck: this.#state.recheck });
   }
 
   /** The node's answer to an `open`, and the handles that it has defined. */
   replay(open: string): SocketData[] {
     const messages: SocketData[] = [
-      fromSession("response", { code: 200, user: this.#state.user }, JSON.parse(open).id),
+      fromSession(
+        "response",
+        { code: 200, user: this.#state.user, notifies: this.#state.notifies },
+        JSON.parse(open).id,
+      ),
     ];
     for (const [handle, { peer, user }] of Object.entries(this.#state.handles)) {
       messages.push(nameEnvelope(+handle, peer).slice().buffer);

@@ -3,6 +3,7 @@
 import type { Bytes } from "../base/bytes.ts";
 import type { HyrouteError, Warning } from "../base/errors.ts";
 import type { Message } from "../base/message.ts";
+import type { Hibernation } from "./hibernation.ts";
 
 /** Who the runtime is. Read it at each use: it changes once if the domain was guessed wrong. */
 export interface Self {
@@ -26,6 +27,8 @@ export interface NodeState {
    * follow the login in the same flight.
    */
   readonly opening?: boolean;
+  /** The change `up` is later than any `down`. It can come before the node has answered the login. */
+  readonly up?: boolean;
   /** A refused login can be replaced. */
   readonly renewable: boolean;
   /**
@@ -99,6 +102,8 @@ export interface Endpoint {
 }
 
 export interface Port {
+  /** Present in a HyrouteObject. */
+  readonly hibernation?: Hibernation | undefined;
   self(): Self;
   node(): NodeState;
   /** `movedAt` is on the clock of `now`. */
@@ -124,9 +129,9 @@ export interface Port {
   hasRulesFor(service: string): boolean;
   /**
    * How the runtime takes feeds that the node writes straight to the socket. Undefined while it takes none. One that
-   * hibernates takes none for a caller that `mayIdle`, because the timer of a feed's key would keep it awake.
+   * hibernates takes none, because the timer of a feed's key would keep it awake.
    */
-  feedMode?(mayIdle?: boolean): "encrypted" | "plain" | undefined;
+  feedMode?(): "encrypted" | "plain" | undefined;
   /**
    * Passes the packets of such a feed to `apply`, which returns false for one that it cannot use, or a promise that
    * its report waits for. `key` is in hex. Returns a function that stops it.

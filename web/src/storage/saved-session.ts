@@ -9,6 +9,7 @@ import type { Loop } from "../core/loop.ts";
 import type { Machine } from "../core/machine.ts";
 import type { Door } from "../core/module.ts";
 import type { Outbox, OutboxState, Posted } from "../core/outbox.ts";
+import type { Hibernation } from "../layers/hibernation.ts";
 import type { KeyStorage } from "../transport/encryption/encrypted-relay.ts";
 
 export const resumedTrace = "# This run resumed from a saved state, so the trace cannot be replayed.\n";
@@ -46,6 +47,8 @@ export interface SavedSession {
   readonly wall: number;
   /** Present if encryption keys are saved too. @internal */
   readonly keys?: KeyStorage | undefined;
+  /** Present if the layers are saved too. @internal */
+  readonly hibernation?: Hibernation | undefined;
   /** Sets the runtime URL. The state of another one is given up. */
   name(runtime: string): void;
   /** Awaited before the core starts. */

@@ -25,6 +25,8 @@ export interface SessionState extends Omit<Former, "early"> {
   readonly wall: number;
   /** The keys that open peers' frames, if the platform keeps them. */
   readonly keys?: KeyRecord | undefined;
+  /** See `Hibernation.save`. */
+  readonly resources?: unknown;
 }
 
 type StateHeader = Omit<SessionState, "snapshot" | "posted"> & {

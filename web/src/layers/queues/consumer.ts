@@ -4,6 +4,7 @@ import { inCurrentZone } from "../../base/frameworks.ts";
 import { KeyedQueue } from "../../base/keyed-queue.ts";
 import { concurrencyOf } from "../../base/options.ts";
 import { report } from "../../base/report.ts";
+import { runOf, type Slot } from "../hibernation.ts";
 import { readSessionPacket } from "../item-feed.ts";
 import type { Endpoint, Incoming, Port } from "../port.ts";
 import { retry, sleep, withFreshLogin } from "../waiting.ts";
@@ -12,9 +13,9 @@ import type { ConsumeOptions, Handler } from "./destinations.ts";
 import { type Grant, Lease } from "./lease.ts";
 import { selectorOf } from "./properties.ts";
 import { Renewals } from "./renewals.ts";
-import { type Head, type Requests, retryDelay } from "./requests.ts";
+import { type Head, line, type Requests, retryDelay } from "./requests.ts";
 import { ReturnedGroups } from "./returned-groups.ts";
-import { SeenDeliveries } from "./seen-deliveries.ts";
+import { type SavedDeliveries, SeenDeliveries } from "./seen-deliveries.ts";
 import { TopicFeed } from "./topic-feed.ts";
 
 const closeWait = 5000;
@@ -27,6 +28,15 @@ interface Prefetched {
   readonly renewals: number;
   /** Set for a delivery from a feed. */
   readonly handled: (() => void) | undefined;
+}
+
+/** What the next instance of a Durable Object needs to continue a consumer. */
+export interface SavedConsumer {
+  readonly to: string;
+  /** The options as JSON. Undefined if the consumer had deliveries that the session does not bring again. */
+  readonly terms: string | undefined;
+  readonly seen: SavedDeliveries;
+  readonly revision: number | undefined;
 }
 
 /** Runs a handler for the messages of one queue or subscription, and acknowledges them. */
@@ -51,18 +61,26 @@ export class QueueConsumer {
   readonly #atMostOneLeft = deferred();
   readonly #idle = deferred();
   readonly #withdrawal = new AbortController();
-  readonly #seen = new SeenDeliveries();
+  readonly #seen: SeenDeliveries;
   #workers = 0;
+  // The unfinished deliveries that the session has acknowledged.
+  #acknowledged = 0;
   // Resolves when the latest worker has run out of messages.
   #worked: Promise<void> | undefined;
   #revision: number | undefined;
   #lastRefusal = "";
   #stopped = false;
 
-  constructor(port: Port, requests: Requests, at: string, handler: Handler, options: ConsumeOptions) {
+  constructor(
+    port: Port,
+    requests: Requests,
+    at: string,
+    handler: Handler,
+    options: ConsumeOptions,
+    slot?: Slot<SavedConsumer>,
+  ) {
     const { durable, priority } = options;
     const selector = selectorOf(options);
-    const to = requests.newAddress();
     this.#port = port;
     this.#requests = requests;
     this.#at = at;
@@ -73,6 +91,10 @@ export class QueueConsumer {
     const concurrency = Math.min(this.#concurrency, maxCredit);
     const credit = options.credit ?? (concurrency > defaultCredit ? concurrency : undefined);
     const receipts = !this.#leased && concurrency === 1;
+    const terms = JSON.stringify([at, credit, concurrency, priority, selector]);
+    const saved = slot && this.#takeSaved(slot, terms);
+    const to = saved?.to ?? requests.newAddress();
+    this.#seen = new SeenDeliveries(saved?.seen);
     this.#feed = new TopicFeed(port, {
       add: (job, handled) => this.#add(job, handled),
       send: (progress) => this.#notify({ progress }),
@@ -82,7 +104,7 @@ export class QueueConsumer {
         do: selector ? "consume2" : "consume",
         at,
         to,
-        life: port.self().run,
+        life: runOf(port),
         durable,
         credit,
         concurrency,
@@ -90,7 +112,7 @@ export class QueueConsumer {
         selector,
         passive: true,
         receipts,
-        socket: receipts ? port.feedMode?.(true) : undefined,
+        socket: receipts ? port.feedMode?.() : undefined,
         progress: this.#feed.items.stream ? this.#feed.disclose() : undefined,
         confirms: durable ? true : undefined,
       };
@@ -99,6 +121,23 @@ export class QueueConsumer {
     this.#endpoint = port.open(to, (message) => this.#receive(message));
     const holds = (): boolean => this.#leased && this.#workers > 0;
     this.#renewals = new Renewals(port, (anew) => this.#renew(anew), holds);
+    slot?.fill({
+      address: to,
+      ended: () => this.#stopped,
+      busy: () => this.#workers > 0,
+      save: () => ({
+        to,
+        terms: this.#acknowledged > 0 ? undefined : terms,
+        seen: this.#seen.save(this.#handling),
+        revision: this.#revision,
+      }),
+      ending: () => ({ to: requests.service, value: line({ do: "close", to }) }),
+    });
+  }
+
+  /** Replaces `start` for a consumer that the previous instance has started. Failures are retried. */
+  async resume(): Promise<void> {
+    this.#renewals.finish(await this.#renew());
   }
 
   /** `login` is set if the request follows a login that may fail. It is then withdrawn. */
@@ -144,6 +183,15 @@ export class QueueConsumer {
     }
   }
 
+  // After an interruption, a new consumer under a lease loses nothing, and has the node take back all that is in doubt.
+  #takeSaved({ saved, lostAt, discard }: Slot<SavedConsumer>, terms: string): SavedConsumer | undefined {
+    const continues = saved?.terms === terms && !(this.#leased && lostAt);
+    if (continues || !this.#leased) this.#revision = saved?.revision;
+    if (continues) return saved;
+    discard();
+    return undefined;
+  }
+
   #release(): void {
     this.stop();
     this.#endpoint.close();
@@ -167,6 +215,7 @@ export class QueueConsumer {
   #add(job: Job, handled?: () => void): boolean {
     const isNew = this.#seen.add(job);
     if (!isNew) return false;
+    if (!job.receipt) this.#acknowledged++;
     this.#prefetched.push({ job, renewals: this.#lease.requested, handled });
     if (this.#workers < this.#concurrency) this.#worked = this.#work();
     if (this.#leased) this.#renewals.schedule();
@@ -189,6 +238,7 @@ export class QueueConsumer {
       }
       if (ours) await this.#handle(next.job);
       this.#prefetched.finish(next);
+      if (!next.job.receipt) this.#acknowledged--;
       next.handled?.();
     }
     this.#workers--;

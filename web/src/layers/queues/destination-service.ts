@@ -4,10 +4,11 @@ import { HyrouteError } from "../../base/errors.ts";
 import { badOption, defaultDeadline } from "../../base/options.ts";
 import { Sequencer } from "../../base/sequencer.ts";
 import { type Body, formCbor, formJson, formText } from "../../base/value.ts";
+import { runOf, type Slot, setUp } from "../hibernation.ts";
 import type { Layer, Port, TimeLimit } from "../port.ts";
 import { closeTime, sleep, withFreshLogin, within } from "../waiting.ts";
 import { readPages } from "./browse.ts";
-import { QueueConsumer } from "./consumer.ts";
+import { QueueConsumer, type SavedConsumer } from "./consumer.ts";
 import { isCborType } from "./delivered.ts";
 import {
   type BrowseOptions,
@@ -110,16 +111,22 @@ export class DestinationService implements Layer {
   async consume(kind: string, name: string, handler: Handler, options: ConsumeOptions): Promise<Consumer> {
     const at = this.address(kind, name);
     if (typeof handler !== "function") throw badOption(`${at}: handler`, "a function", handler);
+    const start = (slot?: Slot<SavedConsumer>): Promise<Consumer> => this.#consume(at, handler, options, slot);
+    return setUp(this.#port, "consumer", options.durable || at, start);
+  }
+
+  async #consume(at: string, handler: Handler, options: ConsumeOptions, slot?: Slot<SavedConsumer>): Promise<Consumer> {
     const port = this.#port;
     // The request names the consumer's address, which depends on the node's domain.
     const waits = !port.self().final || this.#loggingIn;
     if (waits && !port.node().opening) await this.#ready(at);
     if (this.#closed) throw this.#closed;
     this.#holdsResources = true;
-    const consumer = new QueueConsumer(port, this.#requests, at, handler, options);
+    const consumer = new QueueConsumer(port, this.#requests, at, handler, options, slot);
     this.#consumers.add(consumer);
     void consumer.released.promise.then(() => this.#consumers.delete(consumer));
-    await consumer.start(this.#loggingIn && port.node().opening ? this.#ready(at) : undefined);
+    if (slot?.saved) void consumer.resume();
+    else await consumer.start(this.#loggingIn && port.node().opening ? this.#ready(at) : undefined);
     return { close: (how) => consumer.close(how?.forget) };
   }
 
@@ -133,11 +140,22 @@ export class DestinationService implements Layer {
   }
 
   /** Creates a temporary queue and returns its name. */
-  async createTemporary(): Promise<string> {
+  createTemporary(): Promise<string> {
+    return setUp(this.#port, "temporary queue", "", (slot?: Slot<string>) => this.#createTemporary(slot));
+  }
+
+  async #createTemporary(slot: Slot<string> | undefined): Promise<string> {
     if (this.#loggingIn) await this.#ready("temporary queue");
     this.#holdsResources = true;
-    const head = { do: "temporary", at: "anycast", life: this.#port.self().run };
-    return (await this.#requests.request("temporary queue", head)).at;
+    const head = { do: "temporary", at: "anycast", life: runOf(this.#port) };
+    const at = slot?.saved ?? (await this.#requests.request("temporary queue", head)).at;
+    slot?.fill({
+      address: this.#requests.newAddress(),
+      ended: () => !!this.#closed,
+      save: () => at,
+      ending: () => ({ to: this.#requests.service, value: line({ do: "close", at }) }),
+    });
+    return at;
   }
 
   /** Waits for the sends that are under way, and for the acknowledgements of the handlers that finish in time. */
@@ -159,7 +177,7 @@ export class DestinationService implements Layer {
   leave(): Promise<unknown> | undefined {
     const { connected, opening } = this.#port.node();
     if (!this.#holdsResources || (!connected && !opening)) return undefined;
-    return this.#requests.once({ do: "leave", life: this.#port.self().run });
+    return this.#requests.once({ do: "leave", life: runOf(this.#port) });
   }
 
   stop(error: HyrouteError): void {
@@ -172,7 +190,7 @@ export class DestinationService implements Layer {
   // It asks for no answer, which would reach the next page if that keeps the session.
   #leaveWithPage(): void {
     if (!this.#holdsResources || !this.#port.node().connected) return;
-    this.#requests.notifyOnce({ do: "leave", life: this.#port.self().run }).catch(() => undefined);
+    this.#requests.notifyOnce({ do: "leave", life: runOf(this.#port) }).catch(() => undefined);
   }
 
   /** A request would now wait until its deadline, even if the node refuses every token. */

@@ -1,3 +1,4 @@
+import { awaitsNode } from "../hibernation.ts";
 import type { Port } from "../port.ts";
 
 // Shorter than the node's lease.
@@ -56,6 +57,7 @@ export class Renewals {
   }
 
   get #needed(): boolean {
+    if (awaitsNode(this.#port)) return false;
     return this.#failed || this.#holds() || !this.#port.node().notifies; // compat(0.6.0): released nodes are polled
   }
 

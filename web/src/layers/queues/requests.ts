@@ -177,8 +177,8 @@ export function line(head: object): Uint8Array {
   return utf8(`${JSON.stringify(head)}\n`);
 }
 
-/** Whether a saved message is the notice with which a page has left. */
-export function isLeave({ to, value }: { to: string; value: unknown }): boolean {
-  const start = utf8('{"do":"leave"');
-  return to.endsWith("/destinations") && value instanceof Uint8Array && start.every((byte, i) => value[i] === byte);
+/** Whether a saved message is a request to the service, other than an application's send. */
+export function isControlRequest({ to, value }: { to: string; value: unknown }): boolean {
+  const start = value instanceof Uint8Array ? String.fromCharCode(...value.subarray(0, 16)) : "";
+  return to.endsWith("/destinations") && /^\{"do":"(?!send)/.test(start);
 }

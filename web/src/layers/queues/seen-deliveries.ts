@@ -3,12 +3,25 @@ import type { Job } from "./delivered.ts";
 // The highest credit.
 const maxSkipped = 4096;
 
+export type SavedDeliveries = [epoch: number, last: number, ...skipped: number[]];
+
 /** Recognises the deliveries that the node repeats after an outage. */
 export class SeenDeliveries {
   // A session may give up on one delivery, and still pass on the next.
-  readonly #skipped = new Set<number>();
-  #epoch = 0;
-  #last = 0;
+  readonly #skipped: Set<number>;
+  #epoch: number;
+  #last: number;
+
+  constructor([epoch, last, ...skipped]: SavedDeliveries = [0, 0]) {
+    this.#epoch = epoch;
+    this.#last = last;
+    this.#skipped = new Set(skipped);
+  }
+
+  /** The `unfinished` deliveries count as new for the next instance. */
+  save(unfinished: Iterable<number>): SavedDeliveries {
+    return [this.#epoch, this.#last, ...this.#skipped, ...unfinished];
+  }
 
   /** Whether the delivery is new. */
   add({ epoch, delivery }: Job): boolean {

@@ -25,6 +25,14 @@ export class Checkpoints {
     this.#log = log;
   }
 
+  save(): Recipient[] {
+    return [...this.#unreported].map(({ id, position }) => ({ id, position }));
+  }
+
+  restore(saved: Recipient[]): void {
+    for (const recipient of saved) this.#unreported.add(this.#roster.history(recipient.id) ?? recipient);
+  }
+
   /** Returns the counts for the batch of a message to one member. */
   beforeSend(peer: Peer | undefined, key: string): Uint8Array | undefined {
     if (!peer?.history.opener?.usesCounts) return undefined;

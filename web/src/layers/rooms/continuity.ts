@@ -1,3 +1,12 @@
+export type SavedContinuity = [
+  listed: boolean,
+  resumed: boolean,
+  mark: number,
+  has: number,
+  flushed: boolean,
+  provisional: boolean,
+];
+
 /** What a member shows a restarted node in order to resume (docs/internals/room-protocol.md#restarts). */
 export class Continuity {
   /** The node has said since the latest welcome that the member list is complete. */
@@ -13,6 +22,14 @@ export class Continuity {
   /** The fields of a join. */
   get claim(): object {
     return { marks: true, mark: this.#mark, has: this.#has, flushed: this.#flushed };
+  }
+
+  save(): SavedContinuity {
+    return [this.listed, this.resumed, this.#mark, this.#has, this.#flushed, this.#provisional];
+  }
+
+  restore(saved: SavedContinuity): void {
+    [this.listed, this.resumed, this.#mark, this.#has, this.#flushed, this.#provisional] = saved;
   }
 
   welcome(resumed: boolean): void {

@@ -3,14 +3,25 @@ import { type Batch, slotOf } from "./wire.ts";
 /** Bounds what is remembered of one sender's copies. Beyond it, values take the reliable route. */
 export const maxEarlySlots = 1024;
 
+export type SavedCopies = [used: boolean, newest: [slot: string, seq: number][]];
+
 /** The unordered values of one sender that have overtaken its reliable route. */
 export class EarlyCopies {
   /** When one of its datagrams was last confirmed. */
   receiptAt = -Infinity;
   /** One of the copies was taken. */
-  used = false;
+  used: boolean;
   // By slot, in the order of their arrival.
-  readonly #newest = new Map<string, number>();
+  readonly #newest: Map<string, number>;
+
+  constructor([used, newest]: SavedCopies = [false, []]) {
+    this.used = used;
+    this.#newest = new Map(newest);
+  }
+
+  save(): SavedCopies {
+    return [this.used, [...this.#newest]];
+  }
 
   get full(): boolean {
     return this.#newest.size >= maxEarlySlots;

@@ -34,6 +34,9 @@ interface Place {
 }
 type Item = Place & (Messages | { name: Exclude<Name, "message">; event: unknown });
 
+/** Whether events waited for their handlers, and whether messages had none. The events themselves are not saved. */
+export type SavedEvents = [waiting: boolean, unread: boolean];
+
 /**
  * Passes a room's events to its handlers in order. Senders never wait for a handler, so if the queue overflows, its
  * messages are replaced by a `gap`.
@@ -66,6 +69,22 @@ export class EventQueue {
   constructor(port: Port, label: string) {
     this.#label = label;
     this.#port = port;
+  }
+
+  /** Events wait, or a handler is running. */
+  get busy(): boolean {
+    return this.#items.size > 0;
+  }
+
+  save(): SavedEvents {
+    // Each instance tells of the host anew.
+    const waiting = this.#items.size > Number(this.#latest.has("host"));
+    return [waiting, this.#unread.size > 0];
+  }
+
+  restore([waiting, unread]: SavedEvents): void {
+    if (waiting) this.push("gap", { member: undefined });
+    else if (unread) this.#skip([]);
   }
 
   on(name: Name, handler: Handler): () => void {

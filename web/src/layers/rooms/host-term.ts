@@ -1,5 +1,14 @@
 import type { Batch } from "./wire.ts";
 
+export type SavedTerm = [
+  offered: boolean,
+  number: number,
+  serial: number,
+  first: number,
+  latest: number,
+  answered: number,
+];
+
 /** The host that the node has last named. It sends with an odd `view` (docs/internals/room-protocol.md#the-host). */
 export class HostTerm {
   /** False at a node up to 0.7.0. */
@@ -17,6 +26,14 @@ export class HostTerm {
   /** An answer has shown a term that the feed has yet to bring. */
   get outdated(): boolean {
     return this.#answered > this.#latest;
+  }
+
+  save(): SavedTerm {
+    return [this.offered, this.number, this.serial, this.#first, this.#latest, this.#answered];
+  }
+
+  restore(saved: SavedTerm): void {
+    [this.offered, this.number, this.serial, this.#first, this.#latest, this.#answered] = saved;
   }
 
   welcome(offered: boolean): void {

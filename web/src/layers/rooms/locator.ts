@@ -14,6 +14,8 @@ export interface LocatorHooks {
   lost(): void;
 }
 
+export type SavedLocator = [address: string, feedFrom: string];
+
 /** Knows which service has the member's room: the domain's well-known one, or one that this has named. */
 export class Locator {
   readonly home: string;
@@ -41,6 +43,15 @@ export class Locator {
   /** Whether the member may use another service. Rules for the well-known one would not apply to that. */
   get movable(): boolean {
     return !this.#port.hasRulesFor(this.home);
+  }
+
+  save(): SavedLocator {
+    return [this.address, this.#feedFrom!];
+  }
+
+  restore(saved: SavedLocator): void {
+    [this.address, this.#feedFrom] = saved;
+    this.release();
   }
 
   /** Whether the member can go where the well-known service directs it. */

@@ -32,6 +32,8 @@ export interface Reading {
   cursor: number;
 }
 
+export type SavedLog = [last: number, broadcasts: number, tombstones: Omit<OwnBatch, "body">[]];
+
 /** A member's own batches, kept until all recipients have them so that any route can resend them. */
 export class SendLog {
   /** The number of the latest batch. */
@@ -80,6 +82,19 @@ export class SendLog {
   /** Messages that some recipient may lack. */
   get messages(): number {
     return this.#batches.reduce((sum, batch) => sum + batch.messages, this.#open?.messages ?? 0);
+  }
+
+  /** The batches are saved as if they were dropped, so a recipient that lacks one reports a gap. */
+  save(): SavedLog {
+    const all = [...this.tombstones.values(), ...this.#batches, ...(this.#open ? [this.#open] : [])];
+    const latest = new Map(all.map((batch) => [batch.to, batch]));
+    return [this.last, this.everyone.position, [...latest.values()].map(tombstoneOf)];
+  }
+
+  restore([last, broadcasts, tombstones]: SavedLog): void {
+    this.last = this.lastOrdered = this.due = this.reached = this.dropped = last;
+    this.everyone.position = broadcasts;
+    for (const batch of tombstones) this.tombstones.set(batch.to, tombstoneOf(batch));
   }
 
   /** Whether a batch with this `to` is among those that no member has yet. */
@@ -147,7 +162,7 @@ export class SendLog {
     for (const batch of this.#batches.splice(0, this.#indexAfter(seq))) {
       this.#bytes -= sizeOf(batch);
       this.dropped = batch.seq;
-      this.tombstones.set(batch.to, { ...batch, key: "", body: noBytes, messages: 0, counts: undefined });
+      this.tombstones.set(batch.to, tombstoneOf(batch));
       if (batch.key) this.#latest.delete(slotOf(batch));
     }
   }
@@ -214,6 +229,10 @@ export function indexAfter(batches: Batch[], seq: number): number {
 }
 
 const noBytes = new Uint8Array();
+
+function tombstoneOf(batch: Omit<OwnBatch, "body">): OwnBatch {
+  return { ...batch, key: "", body: noBytes, messages: 0, counts: undefined };
+}
 
 export function sizeOf(batch: Batch): number {
   return batch.body.length + batchOverhead;

@@ -12,6 +12,7 @@ import { Lease } from "./lease.ts";
 import { Publisher, type PublisherSettings } from "./publisher.ts";
 import { Registration } from "./registration.ts";
 import { type Peer, Roster } from "./roster.ts";
+import type { SavedMembership } from "./saved-membership.ts";
 import type { Secret } from "./secret.ts";
 import { Standing } from "./standing.ts";
 import { receiptInterval } from "./unordered-route.ts";
@@ -62,6 +63,8 @@ export class Membership {
   readonly ready = deferred();
   /** Resolves when the membership is over, and nothing of it is left. */
   readonly stopped = deferred();
+  /** `stopped` has resolved. */
+  done = false;
   /** Why the room takes no more calls. */
   ended: HyrouteError | undefined;
   /** By so many bytes, the node's limit on a message is lower than usual. */
@@ -77,17 +80,16 @@ export class Membership {
   #joined = false;
   /** The node has compared the secrets. */
   #vetted = false;
-  #done = false;
   #ownerChanged = false;
   #nextFeed = 0;
   /** The epochs of the last two welcomes. */
   #epochs: number[] = [];
   #complained = -Infinity;
 
-  constructor(port: Port, name: string, settings: Settings) {
+  constructor(port: Port, name: string, settings: Settings, saved?: SavedMembership) {
     const { state, lazy, secret, timeout } = settings;
     const { runtime, address } = port.self();
-    const id = `${runtime}/rooms/${Math.random().toString(36).slice(2)}`;
+    const id = saved?.roster.self.id ?? `${runtime}/rooms/${Math.random().toString(36).slice(2)}`;
     this.#port = port;
     this.#name = name;
     this.#endpoint = port.open(id, this.#receive);
@@ -97,6 +99,7 @@ export class Membership {
     this.roster = new Roster(self, this.events, secret, (text) =>
       this.#complain({ code: "wrong-secret", text: `${labelOf(name)}: ${text}` }),
     );
+    if (saved) this.roster.restore(saved.roster);
     const isJoined = (): boolean => !this.ended && this.registration.connected && this.lease?.holds !== false;
     this.standing = new Standing(port, this.roster, this.events, isJoined);
     this.events.term = this.roster.term;
@@ -118,7 +121,7 @@ export class Membership {
       port,
       name,
       this.roster,
-      { lazy, lease: this.lease },
+      { lazy, lease: this.lease, saved: saved?.registration },
       {
         changed: () => this.changed(),
         refused: (error) => this.stop(error),
@@ -133,6 +136,35 @@ export class Membership {
     });
     this.departure = new Departure(port, labelOf(name), this.publisher, this.registration);
     this.#unwatch = port.watch(this.#notice);
+    if (saved) this.#restore(saved);
+  }
+
+  save(): SavedMembership {
+    return {
+      roster: this.roster.save(),
+      registration: this.registration.save(),
+      publisher: this.publisher.save(),
+      events: this.events.save(),
+      nextFeed: this.#nextFeed,
+      epochs: this.#epochs,
+      overhead: this.overhead,
+    };
+  }
+
+  #restore(saved: SavedMembership): void {
+    this.#nextFeed = saved.nextFeed;
+    this.#epochs = saved.epochs;
+    this.overhead = saved.overhead;
+    this.publisher.restore(saved.publisher);
+    this.events.restore(saved.events);
+    this.#becomeReady();
+  }
+
+  #becomeReady(): void {
+    this.#joined = true;
+    this.publisher.reroute();
+    this.standing.review();
+    this.#finishJoin();
   }
 
   /** The first attempt to join has succeeded, and no service has restarted since. */
@@ -179,7 +211,7 @@ export class Membership {
   }
 
   async leave(): Promise<void> {
-    if (this.#done) return;
+    if (this.done) return;
     const limit = flushLimit(this.#port);
     await this.flush(limit);
     limit.end();
@@ -195,13 +227,13 @@ export class Membership {
 
   /** Tells the node and stops, after `flush`. */
   async depart(): Promise<void> {
-    if (!this.#done) await this.departure.leave();
+    if (!this.done) await this.departure.leave();
     this.stop(this.ended!);
   }
 
   stop(error: HyrouteError): void {
-    if (this.#done) return;
-    this.#done = true;
+    if (this.done) return;
+    this.done = true;
     this.departure.giveUp();
     this.#end(error, error);
     this.registration.stop(error);
@@ -325,7 +357,7 @@ export class Membership {
     for (const record of feed.records) this.#apply(record, feed.index);
     this.lease?.check();
     const changed = this.roster.version !== version || feed.records.some(({ type }) => type === "terms");
-    if (!changed || !this.#joined || this.#done) return;
+    if (!changed || !this.#joined || this.done) return;
     this.publisher.reroute();
     this.changed();
   }
@@ -402,10 +434,7 @@ export class Membership {
         if (index === 0) this.#welcome(record); // a later one only brings a new key
         break;
       case "ready":
-        this.#joined = true;
-        publisher.reroute();
-        this.standing.review();
-        this.#finishJoin();
+        this.#becomeReady();
     }
   }
 }

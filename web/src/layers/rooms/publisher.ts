@@ -5,7 +5,7 @@ import { Sequence, sharedBytes } from "../sequence.ts";
 import { sleep, slidingSleep, timeLeft } from "../waiting.ts";
 import { Checkpoints } from "./checkpoints.ts";
 import { Link } from "./link.ts";
-import { type Delivery, SendLog } from "./log.ts";
+import { type Delivery, type Recipient, type SavedLog, SendLog } from "./log.ts";
 import type { Peer, Roster } from "./roster.ts";
 import { pauseTime } from "./unordered-route.ts";
 import type { Answer, Batch, Terms } from "./wire.ts";
@@ -31,6 +31,8 @@ export interface PublisherSettings {
   /** The application sends to each member that it meets, which sets up the direct connection. */
   readonly greets: boolean;
 }
+
+export type SavedPublisher = [log: SavedLog, unreported: Recipient[], terms: Terms];
 
 export interface PublisherHooks {
   /** Sends a packet to a member's ID, or to the node. Without a sequence, it has early copies. */
@@ -113,6 +115,16 @@ export class Publisher {
   get #mayGoOn(): boolean {
     const overRate = !this.direct && this.#log.unreachedMessages > (this.#rate ?? Infinity);
     return this.#log.unreached <= sendWindow && !overRate;
+  }
+
+  save(): SavedPublisher {
+    return [this.#log.save(), this.#checkpoints.save(), this.#terms];
+  }
+
+  restore([log, unreported, terms]: SavedPublisher): void {
+    this.#log.restore(log);
+    this.#checkpoints.restore(unreported);
+    this.setTerms(terms);
   }
 
   /** Takes effect with the next `reroute`. */

@@ -1,5 +1,5 @@
-import { type Deferred, deferred } from "../../base/async.ts";
 import { HyrouteError } from "../../base/errors.ts";
+import { awaitsNode, runOf } from "../hibernation.ts";
 import type { Change, Port } from "../port.ts";
 import type { Sequence } from "../sequence.ts";
 import { retry, slidingTimer, timeLeft, withFreshLogin } from "../waiting.ts";
@@ -7,7 +7,9 @@ import { isMalformed, isTemporary, labelOf, roomError } from "./errors.ts";
 import type { Lease } from "./lease.ts";
 import { Locator } from "./locator.ts";
 import { LullWatch } from "./lull.ts";
+import { OwnState } from "./own-state.ts";
 import type { Roster } from "./roster.ts";
+import type { SavedRegistration } from "./saved-membership.ts";
 import { version as protocolVersion } from "./wire.ts";
 
 const syncInterval = 3000;
@@ -43,6 +45,7 @@ interface Answer {
 export interface RegistrationSettings {
   readonly lazy: boolean;
   readonly lease?: Lease | undefined;
+  readonly saved?: SavedRegistration | undefined;
 }
 
 export interface RegistrationHooks {
@@ -90,10 +93,7 @@ export class Registration {
   #turn = 0;
   // The IDs of the latest members that this one removed. A restarted node has forgotten them.
   #removed: string[] = [];
-  #stateVersion = 0;
-  #stateInFlight = false;
-  #acceptedState: unknown;
-  #unsaved: { version: number; saved: Deferred<void> }[] = [];
+  readonly #state = new OwnState();
 
   constructor(port: Port, room: string, roster: Roster, settings: RegistrationSettings, hooks: RegistrationHooks) {
     this.locator = new Locator(port, {
@@ -108,12 +108,37 @@ export class Registration {
     this.#hooks = hooks;
     this.#loggedIn = !port.node().opening;
     this.#firstJoin = this.#loggedIn ? undefined : new AbortController();
-    void this.#join();
+    if (settings.saved) this.#restore(settings.saved);
+    else void this.#join();
+  }
+
+  save(): SavedRegistration {
+    const { epoch, lostFeed, locator, saving } = this;
+    const lostAt = this.connected ? undefined : Date.now() - this.#away;
+    return { epoch, lostFeed, removed: this.#removed, locator: locator.save(), unsaved: !!saving, lostAt };
+  }
+
+  // A notice may have woken the instance, so it checks in any case: now, or with the change `up`.
+  #restore({ epoch, lostFeed, removed, locator, unsaved, lostAt }: SavedRegistration): void {
+    const time = this.#port.now();
+    this.epoch = epoch;
+    this.lostFeed = lostFeed;
+    this.#removed = removed;
+    this.locator.restore(locator);
+    this.#admission = { time };
+    this.#awaySince = lostAt && time - Math.max(0, Date.now() - lostAt);
+    this.#state.accepted = this.#roster.self.state;
+    if (unsaved) void this.#state.change();
+    if (this.#port.node().up) this.#checkService();
+  }
+
+  get #away(): number {
+    return this.#awaySince === undefined ? 0 : Math.round(this.#port.now() - this.#awaySince);
   }
 
   /** Settles when the node has the latest state. Undefined if it has it already. */
   get saving(): Promise<void> | undefined {
-    return this.#unsaved.at(-1)?.saved.promise;
+    return this.#state.saving;
   }
 
   /** Follows the connection. Without notices `reset` counts too, because a service can move while that stays up. */
@@ -150,10 +175,8 @@ export class Registration {
 
   /** Sends the roster's own state. Changes that come while one is in flight share the next request. */
   saveState(): Promise<void> {
-    const version = this.#stateVersion + 1;
-    if (this.#unsaved.at(-1)?.version !== version) this.#unsaved.push({ version, saved: deferred() });
-    const { promise } = this.#unsaved.at(-1)!.saved;
-    if (!this.#stateInFlight) void this.#sync();
+    const promise = this.#state.change();
+    if (!this.#state.inFlight) void this.#sync();
     return promise;
   }
 
@@ -191,7 +214,7 @@ export class Registration {
   stop(error: HyrouteError): void {
     this.#halt();
     this.lull.stop();
-    for (const { saved } of this.#unsaved) saved.reject(error);
+    this.#state.stop(error);
   }
 
   #halt(): void {
@@ -222,7 +245,7 @@ export class Registration {
       this.#answered();
     } catch (cause) {
       const error = cause as HyrouteError;
-      if (turn !== this.#turn) return;
+      if (turn !== this.#turn || awaitsNode(this.#port)) return;
       // A member that was in the room also waits for limits and its name.
       const passing = isTemporary(error);
       if (passing || ((this.epoch !== 0 || error.code === "unauthorized") && !this.#isFinal(error)))
@@ -235,12 +258,11 @@ export class Registration {
     if (turn !== this.#turn) return;
     const { locator } = this;
     const { address } = this.#roster.self;
-    const away = this.#awaySince === undefined ? 0 : Math.round(this.#port.now() - this.#awaySince);
     const { number, peers, view, continuity } = this.#roster;
     const digest = [number, ...peers.keys()].reduce((sum, member) => (sum + member) % 2 ** 32, 0);
     const resumed = this.lostFeed ? undefined : { number, digest, view };
-    const previous = { ...resumed, ...continuity.claim, epoch: this.epoch, away, removed: this.#removed };
-    const join = { do: "join", version: protocolVersion, room: this.#room, run: this.#port.self().run };
+    const previous = { ...resumed, ...continuity.claim, epoch: this.epoch, away: this.#away, removed: this.#removed };
+    const join = { do: "join", version: protocolVersion, room: this.#room, run: runOf(this.#port) };
     const { lazy, lease } = this.#settings;
     const request = {
       ...join,
@@ -251,6 +273,7 @@ export class Registration {
       timeout: lease?.timeout,
       lazy,
       quiet: true,
+      sleeps: this.#port.hibernation && true,
       ...previous,
     };
     const { service, joined, proof: ticket } = await this.#joinAtHome(request, turn);
@@ -286,10 +309,10 @@ export class Registration {
   // Requests may overlap: one that a dying node took must not delay the next.
   async #sync(): Promise<void> {
     const admission = this.#admission;
-    if (!admission) return;
+    if (!admission || awaitsNode(this.#port)) return;
     const { address, home, movable } = this.locator;
     if (address !== home && !movable) return this.#join();
-    const withState = this.#unsaved.length > 0;
+    const withState = !!this.saving;
     const doubts = ++this.#doubts;
     this.#schedule(this.#port.node().notifies ? patientDeadline : syncInterval, () => void this.#sync());
     try {
@@ -347,7 +370,7 @@ export class Registration {
 
   #answered(): void {
     this.#setConnected(true);
-    if (this.#unsaved.length > 0 && !this.#stateInFlight) void this.#sync();
+    if (this.saving && !this.#state.inFlight) void this.#sync();
     else this.#pollIn(syncInterval);
   }
 
@@ -406,15 +429,13 @@ export class Registration {
   }
 
   async #withState(request: object, to: string): Promise<Answer> {
-    const sent = ++this.#stateVersion;
-    // After a failure this stays set, so that further changes wait for the retry.
-    this.#stateInFlight = true;
+    const sent = this.#state.send();
     const { state, address } = this.#roster.self;
     const listed = this.#roster.sealer?.state(address, state ?? null) ?? state ?? null;
     try {
       const answer = await this.#watched({ ...request, state: listed }, to);
       if (answer.service && !answer.joined) return answer;
-      this.#acceptedState = state;
+      this.#state.accepted = state;
       this.#settleState(sent);
       return answer;
     } catch (error) {
@@ -424,15 +445,9 @@ export class Registration {
   }
 
   #settleState(sent: number, refusal?: HyrouteError): void {
-    for (const { version, saved } of this.#unsaved) {
-      if (version > sent) break;
-      if (refusal) saved.reject(refusal);
-      else saved.resolve();
-    }
-    this.#unsaved = this.#unsaved.filter(({ version }) => version > sent);
-    if (sent === this.#stateVersion || this.#unsaved.length === 0) this.#stateInFlight = false;
-    if (!refusal || this.#unsaved.length > 0) return;
-    this.#roster.updateSelf({ state: this.#acceptedState });
+    this.#state.settle(sent, refusal);
+    if (!refusal || this.saving) return;
+    this.#roster.updateSelf({ state: this.#state.accepted });
     this.#hooks.changed();
   }
 

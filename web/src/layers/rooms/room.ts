@@ -4,12 +4,14 @@ import { markRaw } from "../../base/frameworks.ts";
 import { badOption, defaultDeadline, duration } from "../../base/options.ts";
 import { warnIfUnknown } from "../../base/unknown-names.ts";
 import { type Body, encodeValue, ownedBytes } from "../../base/value.ts";
+import { type Slot, setUp } from "../hibernation.ts";
 import type { Incoming, Layer, Port, TimeLimit } from "../port.ts";
 import { retry, within } from "../waiting.ts";
 import { checkName, copyState, deliveryOf, directLimitOf, secretOf, timeoutOf } from "./arguments.ts";
 import { labelOf } from "./errors.ts";
 import type { Delivery } from "./log.ts";
 import { Membership, type Settings } from "./membership.ts";
+import { resourceOf, type SavedJoin, takeSaved } from "./saved-membership.ts";
 import { Secret } from "./secret.ts";
 import { FirstRead } from "./stored/first-read.ts";
 import { openLog } from "./stored/room-log.ts";
@@ -65,7 +67,9 @@ export class Rooms implements Layer {
     const settings = { state, directLimit, greets, lazy: !prompt, secret: keys, timeout: timeoutOf(options) };
     let { reads } = options;
     const enter = (ended: Promise<never>): Promise<Room> => {
-      const entered = this.#enter(name, settings, reads, ended);
+      const entered = setUp(port, "room", name, (slot?: Slot<SavedJoin>) =>
+        this.#enter(name, settings, reads, ended, slot),
+      );
       reads = undefined; // a join that keeps failing must not download the log each time
       return entered;
     };
@@ -112,16 +116,25 @@ export class Rooms implements Layer {
     return new Secret(secret, name);
   }
 
-  async #enter(name: string, settings: Settings, reads: JoinOptions["reads"], ended: Promise<never>): Promise<Room> {
+  async #enter(
+    name: string,
+    settings: Settings,
+    reads: JoinOptions["reads"],
+    ended: Promise<never>,
+    slot: Slot<SavedJoin> | undefined,
+  ): Promise<Room> {
     const port = this.#port;
-    const ready = Promise.race([ended, port.ready(true)]);
+    const saved = slot && takeSaved(slot, settings);
+    const ready = Promise.race([ended, saved ?? port.ready(true)]);
     // Except during the first login, the runtime's address is final only once it is ready.
     const { opening } = port.node();
     if (opening) ready.catch(() => undefined);
     else await ready;
     if (this.#ended) throw this.#ended;
-    const membership = new Membership(port, name, settings);
-    const firstRead = reads || opening ? new FirstRead(port, name, membership, reads) : undefined;
+    const membership = new Membership(port, name, settings, saved);
+    slot?.fill(resourceOf(membership, settings));
+    if (slot?.saved && !saved) membership.events.push("gap", { member: undefined });
+    const firstRead = !saved && (reads || opening) ? new FirstRead(port, name, membership, reads) : undefined;
     const { id } = membership.roster.self;
     this.#memberships.set(id, membership);
     void membership.stopped.promise.then(() => this.#memberships.delete(id));

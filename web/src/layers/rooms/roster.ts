@@ -1,11 +1,11 @@
 import { type Deferred, deferred } from "../../base/async.ts";
 import type { Path } from "../../base/lines.ts";
-import { Continuity } from "./continuity.ts";
+import { Continuity, type SavedContinuity } from "./continuity.ts";
 import { EarlyCopies } from "./early-copies.ts";
 import type { EventQueue } from "./event-queue.ts";
-import { HostTerm } from "./host-term.ts";
-import type { Recipient } from "./log.ts";
-import type { Opener, Sealer, Secret } from "./secret.ts";
+import { type History, restoreHistory, type SavedHistory, saveHistory } from "./history.ts";
+import { HostTerm, type SavedTerm } from "./host-term.ts";
+import type { Sealer, Secret } from "./secret.ts";
 import type { LeaveReason, Member } from "./types.ts";
 import {
   type Batch,
@@ -23,16 +23,6 @@ import {
 
 const maxDeparted = 4096;
 
-/** What this member has exchanged with the one with this `id`, under whatever numbers the node has listed that. */
-interface History extends Recipient {
-  /** The highest batch received from it. */
-  last: number;
-  /** It was told, or can tell, which broadcast is its first. */
-  started: boolean;
-  readonly opener: Opener | undefined;
-  early?: EarlyCopies;
-}
-
 /** Another member. */
 export interface Peer {
   readonly number: number;
@@ -42,6 +32,18 @@ export interface Peer {
   /** Listed only within one feed, for a broadcast over the HTTP API. */
   readonly guest: boolean;
   readonly history: History;
+}
+
+export interface SavedRoster {
+  self: Member;
+  readonly number: number;
+  readonly view: number;
+  readonly forgottenView: number;
+  readonly stateVersion: number | undefined;
+  readonly continuity: SavedContinuity;
+  readonly term: SavedTerm;
+  readonly peers: (Omit<Peer, "history"> & { history: SavedHistory })[];
+  readonly departed: SavedHistory[];
 }
 
 /** The member list, and how far each member's messages have been received. */
@@ -89,6 +91,43 @@ export class Roster {
       this.#lists = { members, others: members.filter((member) => member !== this.self) };
     }
     return this.#lists;
+  }
+
+  /** Counts the present and the remembered members. */
+  get size(): number {
+    return this.peers.size + this.#departed.size;
+  }
+
+  save(): SavedRoster {
+    return {
+      self: this.self,
+      number: this.number,
+      view: this.view,
+      forgottenView: this.#forgottenView,
+      stateVersion: this.sealer?.version,
+      continuity: this.continuity.save(),
+      term: this.term.save(),
+      peers: [...this.peers.values()].map((peer) => ({ ...peer, history: saveHistory(peer.history) })),
+      departed: [...this.#departed.values()].map(saveHistory),
+    };
+  }
+
+  restore(saved: SavedRoster): void {
+    this.self = saved.self;
+    this.number = saved.number;
+    this.view = saved.view;
+    this.#forgottenView = saved.forgottenView;
+    this.announcing = true;
+    if (this.sealer) this.sealer.version = saved.stateVersion!;
+    this.continuity.restore(saved.continuity);
+    this.term.restore(saved.term);
+    for (const peer of saved.peers) this.#add({ ...peer, history: restoreHistory(peer.history, this.secret) });
+    for (const history of saved.departed) this.#remember(restoreHistory(history, this.secret));
+  }
+
+  /** Of a present or remembered member. */
+  history(id: string): History | undefined {
+    return this.#byId.get(id)?.history ?? this.#departed.get(id);
   }
 
   /** Finds a member by ID or address. Of several with one address, the latest counts. */
@@ -147,10 +186,8 @@ export class Roster {
       if (JSON.stringify(known.member) === JSON.stringify(member)) return;
       known.member = member;
     } else {
-      const peer = { number, member, confirmed: true, guest, history };
       this.#departed.delete(id);
-      this.peers.set(number, peer);
-      this.#byId.set(id, peer);
+      this.#add({ number, member, confirmed: true, guest, history });
       this.view = Math.max(this.view, number);
     }
     if (guest) return;
@@ -244,12 +281,17 @@ export class Roster {
     return this.#byTag.get(`${runtime} ${tag}`);
   }
 
+  #add(peer: Peer): void {
+    this.peers.set(peer.number, peer);
+    this.#byId.set(peer.member.id, peer);
+  }
+
   #push({ member, number }: Peer, batch: Batch, path: Path): void {
     this.#events.pushBatch(member, batch, path, this.term.serialOf(number, batch));
   }
 
   #historyOf(id: string, number: number): History {
-    const known = this.#byId.get(id)?.history ?? this.#departed.get(id);
+    const known = this.history(id);
     if (known) return known;
     const opener = this.secret?.opener(id, { joinedLater: number > this.number, forgottenView: this.#forgottenView });
     return { id, last: 0, position: 0, started: false, opener };

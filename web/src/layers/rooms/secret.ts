@@ -101,8 +101,9 @@ export class Secret {
 
 /** Encrypts one member's states and batches. */
 export class Sealer {
+  /** Of the latest state. */
+  version = firstVersion;
   readonly #key: Uint8Array;
-  #version = firstVersion;
 
   constructor(key: Uint8Array) {
     this.#key = key;
@@ -110,7 +111,7 @@ export class Sealer {
 
   /** What the node is given in place of a state. */
   state(address: string, state: unknown): string {
-    const plain = numbered(++this.#version, utf8(JSON.stringify(state)));
+    const plain = numbered(++this.version, utf8(JSON.stringify(state)));
     return statePrefix + base64url(encrypt(this.#key, utf8(`state${address}`), plain));
   }
 
@@ -127,15 +128,22 @@ export class Sealer {
   }
 }
 
+/** The next positions of a member's batches. That of broadcasts is unknown until one or a checkpoint has arrived. */
+interface Positions {
+  broadcasts?: number;
+  sends: number;
+}
+
+export type SavedOpener = [view: number, known: Known, version: number, next: Positions];
+
 /** Decrypts the states and batches of one other member, and notices those that are old or missing. */
 export class Opener {
   /** The highest view of its batches so far. */
   view = 0;
   readonly #key: Uint8Array;
-  readonly #known: Known;
+  #known: Known;
   #version = 0;
-  // The next position. That of broadcasts is unknown until one or a checkpoint has arrived.
-  readonly #next: { broadcasts?: number; sends: number } = { sends: 0 };
+  #next: Positions = { sends: 0 };
 
   constructor(key: Uint8Array, known: Known) {
     this.#key = key;
@@ -145,6 +153,14 @@ export class Opener {
   /** Whether the member sends and understands counts, according to its state. */
   get usesCounts(): boolean {
     return this.#version >= firstVersion;
+  }
+
+  save(): SavedOpener {
+    return [this.view, this.#known, this.#version, this.#next];
+  }
+
+  restore(saved: SavedOpener): void {
+    [this.view, this.#known, this.#version, this.#next] = saved;
   }
 
   /** A stale state is older than one that was opened before. */

@@ -115,6 +115,7 @@ export class LogReader {
     if (this.#window.until?.index === 0) return;
     const forget = this.#signal && onAbort(this.#signal, this.wake);
     this.#context.readers.set(this.pushes.reader, this);
+    if (this.#follow) this.#register();
     try {
       while (this.#proceeds()) {
         this.#changed = false;
@@ -138,6 +139,20 @@ export class LogReader {
       this.#context.readers.delete(this.pushes.reader);
       forget?.();
     }
+  }
+
+  /** A follower's pushes wake a Durable Object. Its next instance reads from the position that it has stored itself. */
+  #register(): void {
+    const { port, label, service } = this.#context;
+    const { reader } = this.pushes;
+    void port.hibernation?.setUp("log follower", `of ${label}`, async (slot) => {
+      slot.discard();
+      slot.fill({
+        address: `${port.self().runtime}/rooms/${reader}`,
+        ended: () => this.#ended || !!service.stopped,
+        ending: () => service.stopMessage(reader),
+      });
+    });
   }
 
   /** The first item leads to the page before, whose reader continues the checks of this one. */

@@ -4,6 +4,7 @@ import { markRaw } from "../../../base/frameworks.ts";
 import { badOption, defaultDeadline, duration } from "../../../base/options.ts";
 import { warnIfUnknown } from "../../../base/unknown-names.ts";
 import { encodeValue } from "../../../base/value.ts";
+import { type Slot, setUp } from "../../hibernation.ts";
 import { readSessionPacket } from "../../item-feed.ts";
 import type { Endpoint, Port, Receiver } from "../../port.ts";
 import { withFreshLogin, within } from "../../waiting.ts";
@@ -15,7 +16,7 @@ import { Cursor } from "./cursor.ts";
 import { erase } from "./erase.ts";
 import type { FirstRead } from "./first-read.ts";
 import { type EarlyBatch, LogReader, type ReaderContext } from "./reader.ts";
-import { LogService, type ReadAhead, readRequest } from "./service.ts";
+import { LogService, type ReadAhead, readRequest, type Summary } from "./service.ts";
 import { addressSuffix, Sharing } from "./sharing.ts";
 import type {
   AppendTerms,
@@ -65,12 +66,15 @@ export async function openLog(
   if (departure[slot]) throw new HyrouteError("bad-option", `${label}: its log is already open; use that object`);
   const parts = new LogParts(port, name, membership, o);
   departure[slot] = parts;
-  try {
+  const open = async (): Promise<void> => {
     const { info } = await within(port, { label, deadline, signal: o.signal }, (ended) =>
       Promise.race([ended, o.last ? parts.openWithLast(o.last) : parts.open(o.background ? undefined : first)]),
     );
     const text = `${label}: the node keeps the log only in memory; start it with --data to store it`;
     if (!info.durable && !o.background) port.warn({ code: "log-in-memory", text });
+  };
+  try {
+    await parts.continueOr(open);
     return new OpenLog(name, parts, membership);
   } catch (error) {
     parts.stop(error as HyrouteError);
@@ -116,6 +120,22 @@ class LogParts implements LogPart, ReaderContext {
     this.#unwatch = port.watch((change) => {
       if (change === "recheck") this.service.repeat(); // the service can lose a request while the room notices nothing
       if (change === "up" || change === "recheck") this.#doubtPushes();
+    });
+  }
+
+  /** Calls `open`, unless the previous instance of a Durable Object had this log open. */
+  continueOr(open: () => Promise<void>): Promise<void> {
+    const { port, service, writer } = this;
+    const { address } = this.#endpoint;
+    return setUp(port, "log", address, async (slot?: Slot<Summary | undefined>) => {
+      slot?.fill({
+        address,
+        ended: () => !!service.stopped,
+        busy: () => writer.pending > 0,
+        save: () => service.summary,
+      });
+      if (slot?.saved) service.note(slot.saved);
+      else await open();
     });
   }
 

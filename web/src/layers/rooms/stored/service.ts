@@ -1,5 +1,6 @@
 import type { Bytes } from "../../../base/bytes.ts";
 import { HyrouteError } from "../../../base/errors.ts";
+import { awaitsNode } from "../../hibernation.ts";
 import type { Incoming, Outgoing, Port } from "../../port.ts";
 import { Sequence } from "../../sequence.ts";
 import { sleep } from "../../waiting.ts";
@@ -51,6 +52,9 @@ export interface ReadAhead {
   readonly answer: Answer;
 }
 
+/** What each answer says of the log and the service. */
+export type Summary = Pick<Answer, "empty" | "info" | "maxEntryBytes" | "end" | "version" | "unchecked">;
+
 export function readRequest(
   { run, index }: { run: number; index: number },
   marks: boolean,
@@ -92,6 +96,11 @@ export class LogService {
     return `hyperty://${this.#port.self().domain}/destinations/room-logs`;
   }
 
+  get summary(): Summary | undefined {
+    const { info, maxEntryBytes, end, version, unchecked } = this;
+    return info && { info, maxEntryBytes, end, version, unchecked };
+  }
+
   /** Repeats the requests in flight, which a node that has restarted would never answer. */
   repeat(): void {
     for (const interrupt of [...this.#interrupts]) interrupt();
@@ -125,7 +134,11 @@ export class LogService {
   /** Ends the pushes to a reader. It takes the lane of the reads, so that it cannot overtake one. */
   stopPushes(reader: number | undefined): void {
     if (this.version < streamsVersion || !this.#port.node().connected) return; // pushes end with the socket
-    this.#port.send({ ...this.#outgoing({ do: "stop", reader }, noPayload), lane: answerLane }).catch(() => undefined);
+    this.#port.send(this.stopMessage(reader)).catch(() => undefined);
+  }
+
+  stopMessage(reader: number | undefined): Outgoing {
+    return { ...this.#outgoing({ do: "stop", reader }, noPayload), lane: answerLane };
   }
 
   #outgoing(request: Request, payload: Uint8Array): Outgoing {
@@ -179,6 +192,7 @@ export class LogService {
         // A repeated write is recognised after these checks, but before all others.
         if (error) throw maybe && /^(?:forbidden|read-only)$/.test(error.reason ?? "") ? inDoubt(error) : error;
         await this.#unlessInterrupted(sleep(this.#port, retryDelay));
+        if (awaitsNode(this.#port) && !this.stopped) await this.#unlessInterrupted(this.#port.ready());
       }
     }
   }
@@ -189,8 +203,7 @@ export class LogService {
     return answer;
   }
 
-  /** Records what each answer says of the log and the service. */
-  note(answer: Answer): void {
+  note(answer: Summary): void {
     if (answer.empty) return;
     this.info = answer.info;
     this.maxEntryBytes = answer.maxEntryBytes ?? Infinity;

@@ -1,0 +1,97 @@
+import type { Client } from "../api/client.ts";
+import type { SqlStore } from "./sql-store.ts";
+
+const firstCheck = 2000;
+const longestCheck = 15 * 60_000;
+// Each pause is a part of the outage so far.
+const checksPerOutage = 4;
+const publishPath = /^\/(?:(?:changes|registration|status)$|children(?:\/|$))/;
+
+/** The record `listening`. It exists while the object is listening. */
+interface Stored {
+  /** When the object next asks the node for a dial. */
+  checkAt?: number | undefined;
+  /** When its socket last ended. */
+  lostAt?: number | undefined;
+}
+
+export interface ListeningHooks {
+  connected(): boolean;
+  /** Whether the node that has last dialled also does so after its restart. */
+  durable(): boolean;
+  tellNode(listening: boolean): void;
+  requestDial(): Promise<void>;
+  /** `checkAt` has a new time. */
+  rescheduled(): void;
+}
+
+/**
+ * Keeps an object connected whose messages do not come by its name, so that no sender would have it dialled. The node
+ * dials such an object by itself. An alarm asks for a dial wherever the node may have forgotten that.
+ */
+export class Listening {
+  readonly #store: SqlStore;
+  readonly #hooks: ListeningHooks;
+
+  constructor(store: SqlStore, hooks: ListeningHooks) {
+    this.#store = store;
+    this.#hooks = hooks;
+  }
+
+  get active(): boolean {
+    return !!this.#stored;
+  }
+
+  get checkAt(): number {
+    return this.#stored?.checkAt ?? Infinity;
+  }
+
+  get lostAt(): number {
+    return this.#stored?.lostAt ?? 0;
+  }
+
+  set(active: boolean): void {
+    if (active === this.active) return;
+    if (active) this.#schedule(this.#hooks.connected() ? undefined : Date.now());
+    else this.#store.write(new Map([["listening", undefined]]));
+    this.#hooks.tellNode(active);
+  }
+
+  dialled(): void {
+    if (this.active) this.#schedule(this.lostAt);
+  }
+
+  socketEnded(): void {
+    if (this.active && !this.#hooks.connected()) this.#schedule(Date.now());
+  }
+
+  /** Asks also while the socket is open, because a node can vanish without closing it. */
+  async check(): Promise<void> {
+    this.#schedule(this.lostAt);
+    await this.#hooks.requestDial().catch(() => undefined); // the next check tries again
+  }
+
+  get #stored(): Stored | undefined {
+    return this.#store.getJson("listening");
+  }
+
+  #schedule(lostAt: number | undefined): void {
+    const delay = this.#delay(Date.now() - (lostAt ?? 0));
+    const checkAt = delay && Math.ceil(Date.now() + delay);
+    this.#store.putJson("listening", { checkAt, lostAt } satisfies Stored);
+    if (checkAt) this.#hooks.rescheduled();
+  }
+
+  #delay(outage: number): number | undefined {
+    if (this.#hooks.connected()) return this.#hooks.durable() ? undefined : longestCheck;
+    return Math.min(Math.max(firstCheck, outage / checksPerOutage), longestCheck);
+  }
+}
+
+/** Whether the application listens at a publish address, or under another name than the object's. */
+export function listensElsewhere({ endpoints, own, options }: Client): boolean {
+  return endpoints.list().some(({ address }) => {
+    if (`${address}/`.startsWith(`${own.address}/`)) return publishPath.test(address.slice(own.address.length));
+    return !address.startsWith(options.home.url);
+  });
+}

@@ -1,0 +1,200 @@
+import { startTimer } from "../base/async.ts";
+import { fromUtf8, utf8 } from "../base/bytes.ts";
+import { awaitsNode, type Hibernation, type Resource, type ResourceKind, type Slot } from "../layers/hibernation.ts";
+import type { StoredSession } from "../stored-session.ts";
+import { HeldMessages } from "./held-messages.ts";
+
+// How long handlers wait for the calls that `onStart` has begun without awaiting them.
+const setUpTime = 10_000;
+const setUpCheck = 5;
+// These receive nothing by themselves.
+const passiveKinds: ResourceKind[] = ["temporary queue", "log"];
+
+/** A resource in the stored state (docs/internals/stored-formats.md). */
+interface Stored {
+  readonly kind: ResourceKind;
+  readonly name: string;
+  readonly address: string;
+  readonly state: unknown;
+  /** A `request` is JSON, and a `notice` the text of a binary message. */
+  readonly ending: { to: string; request?: unknown; notice?: string | undefined } | undefined;
+}
+
+interface StoredResources {
+  readonly run: string;
+  readonly list: Stored[];
+}
+
+interface Entry {
+  readonly kind: ResourceKind;
+  readonly name: string;
+  readonly resource: Resource<unknown>;
+  /** `onStart` has set it up, and so will again after hibernation. */
+  readonly repeated: boolean;
+}
+
+/** The consumers, rooms and logs of an object. Those that `onStart` sets up continue the previous instance's. */
+export class Resources implements Hibernation {
+  readonly #session: () => StoredSession;
+  readonly #socketEndedAt: number;
+  readonly #held: HeldMessages;
+  readonly #ownRun = Math.random().toString(36).slice(2);
+  readonly #entries = new Set<Entry>();
+  // Of the previous instance's resources: those that a call has taken, and those that are continued or ended.
+  readonly #taken = new Set<Stored>();
+  readonly #settled = new Set<Stored>();
+  #starting = true;
+  #settingUp = 0;
+  #idle = false;
+  #written: string | undefined;
+  #frozen: { state: StoredResources | undefined } | undefined;
+
+  /** `socketEndedAt` is when the platform last reported that, or 0. */
+  constructor(session: () => StoredSession, socketEndedAt: number) {
+    this.#session = session;
+    this.#socketEndedAt = socketEndedAt;
+    this.#held = new HeldMessages((address) => !!session().client.endpoints.get(address));
+  }
+
+  get run(): string {
+    return this.#previous?.run ?? this.#ownRun;
+  }
+
+  /** `onStart`, or a call that it has begun, is still running. */
+  get starting(): boolean {
+    return this.#starting;
+  }
+
+  /** The node sends messages for one of them. */
+  get receiving(): boolean {
+    return this.#open().some(receives);
+  }
+
+  get busy(): boolean {
+    return this.#starting || this.#open().some(({ resource }) => resource.busy?.());
+  }
+
+  /** Describes one that would end with this instance, if there is any. */
+  get transient(): string | undefined {
+    const entry = this.#open().find((entry) => receives(entry) && !entry.repeated);
+    return entry && `${entry.kind} ${entry.name}`;
+  }
+
+  async setUp<State, T>(kind: ResourceKind, name: string, create: (slot: Slot<State>) => Promise<T>): Promise<T> {
+    const former = this.#untaken().find((stored) => stored.kind === kind && stored.name === name);
+    const repeated = this.#starting;
+    if (former) this.#taken.add(former);
+    this.#settingUp++;
+    try {
+      return await create({
+        saved: former?.state as State | undefined,
+        lostAt: this.#lostAt,
+        discard: () => this.#end(former),
+        fill: (resource) => {
+          if (former) this.#settled.add(former);
+          this.#entries.add({ kind, name, resource, repeated });
+        },
+      });
+    } finally {
+      this.#end(former);
+      // The caller first adds its handlers, or makes its next call.
+      startTimer(0, () => {
+        this.#settingUp--;
+        this.#held.releaseOpened();
+      });
+    }
+  }
+
+  hold(address: string, deliver: () => void): boolean {
+    return this.#starting && this.#held.add(address, deliver);
+  }
+
+  /** `onStart` has returned. Waits for the calls that it has begun, and ends what it has not set up again. */
+  async finishStart(): Promise<void> {
+    const { port } = this.#session().client;
+    const end = Date.now() + setUpTime;
+    await pause(0);
+    while (this.#settingUp > 0 && !awaitsNode(port) && Date.now() < end) await pause(setUpCheck);
+    this.#starting = false;
+    for (const stored of this.#untaken()) this.#end(stored);
+    this.#held.releaseAll();
+  }
+
+  save(): StoredResources | undefined {
+    const state = this.#frozen ? this.#frozen.state : this.#state();
+    this.#written = JSON.stringify(state);
+    return state;
+  }
+
+  /** Stores the state for hibernation. That costs a row only if something has changed since the last commit. */
+  saveIdle(): void {
+    this.#idle = true;
+    this.#session().save(JSON.stringify(this.#state()) !== this.#written);
+    this.#idle = false;
+  }
+
+  /** Keeps the present state for the next run, although the runtime is about to close. */
+  freeze(): void {
+    this.#idle = true;
+    this.#frozen ??= { state: structuredClone(this.#state()) };
+  }
+
+  get #previous(): StoredResources | undefined {
+    return this.#session().previous?.resources as StoredResources | undefined;
+  }
+
+  get #lostAt(): number | undefined {
+    const { previous, continues } = this.#session();
+    return continues ? undefined : Math.max(this.#socketEndedAt, previous?.wall ?? 0);
+  }
+
+  #unsettled(): Stored[] {
+    return this.#previous?.list.filter((stored) => !this.#settled.has(stored)) ?? [];
+  }
+
+  #untaken(): Stored[] {
+    return this.#unsettled().filter((stored) => !this.#taken.has(stored));
+  }
+
+  #open(): Entry[] {
+    for (const entry of this.#entries) if (entry.resource.ended()) this.#entries.delete(entry);
+    return [...this.#entries];
+  }
+
+  #state(): StoredResources | undefined {
+    const list = [...this.#open().map((entry) => toStored(entry, this.#idle)), ...this.#unsettled()];
+    return list.length > 0 ? { run: this.run, list } : undefined;
+  }
+
+  /** One try is enough: it fails only in an outage, and the node ends a resource whose messages nobody takes. */
+  #end(stored: Stored | undefined): void {
+    const { port, ended } = this.#session().client;
+    if (!stored || this.#settled.has(stored) || ended) return;
+    this.#settled.add(stored);
+    // Closing also removes the address from a core that has continued.
+    const { address: from, close } = port.open(stored.address);
+    if (!stored.ending) {
+      close();
+      return;
+    }
+    const { to, request, notice } = stored.ending;
+    const message = { from, to, value: notice ? utf8(notice) : request, relayOnly: true };
+    const sent = notice ? port.send(message) : port.request(message);
+    sent.then(close, close);
+  }
+}
+
+function receives({ kind }: Entry): boolean {
+  return !passiveKinds.includes(kind);
+}
+
+function toStored({ kind, name, resource }: Entry, idle: boolean): Stored {
+  const { to, value } = resource.ending?.() ?? {};
+  const content = value instanceof Uint8Array ? { notice: fromUtf8(value) } : { request: value };
+  const ending = to ? { to, ...content } : undefined;
+  return { kind, name, address: resource.address, state: resource.save?.(idle), ending };
+}
+
+function pause(delay: number): Promise<void> {
+  return new Promise((resolve) => startTimer(delay, resolve));
+}
