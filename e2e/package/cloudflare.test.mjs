@@ -1,4 +1,4 @@
-// Runs the Cloudflare example and the first object of docs/cloudflare.md under `wrangler dev`, from the installed
+// Runs the Cloudflare example and the objects of docs/cloudflare.md under `wrangler dev`, from the installed
 // package. Only the ports are changed.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
@@ -49,16 +49,38 @@ const exampleClient = `
   console.log(await counted, await response.json());
   await me.close();`;
 
+const listenerClient = `
+  import { connect } from "hyroute";
+  const me = await connect("localhost:8080");
+  const count = async (kind) => (await me.request("hyperty://localhost/counter-b", kind)).value;
+  await count("prices");
+  await me.topic("prices").publish(1);
+  await me.queue("orders").send(1);
+  const room = await me.join("shop");
+  await room.broadcast(1);
+  await (await room.openLog()).append(1);
+  let counts = [0];
+  while (counts.includes(0)) counts = await Promise.all(["prices", "orders", "chat", "entries"].map(count));
+  console.log(counts.join());
+  await me.close();`;
+
 test("wrangler dev", { ...long, timeout: 600_000 }, async (t) => {
   const project = folder("cloudflare");
   writeFileSync(join(project, "package.json"), read("examples/cloudflare/package.json"));
   await run(project, ["npm", "install", "--no-audit", "--no-fund", "--prefer-offline", await pack()]);
 
+  const blocks = [...read("docs/cloudflare.md").matchAll(/^```(?:js|json|yaml)\n(.*?)^```/gms)];
+  const names = ["worker.js", "wrangler.json", "node.yaml", "client.js"];
+  const manual = Object.fromEntries(names.map((name, i) => [name, blocks[i][1]]));
+
   await t.test("runs the first object of the manual", async (t) => {
-    const blocks = [...read("docs/cloudflare.md").matchAll(/^```(?:js|json|yaml)\n(.*?)^```/gms)];
-    const names = ["worker.js", "wrangler.json", "node.yaml", "client.js"];
-    assert.equal(await develop(t, project, Object.fromEntries(names.map((name, i) => [name, blocks[i][1]]))), "5");
+    assert.equal(await develop(t, project, manual), "5");
     assert.equal(await run(project, [process.execPath, "client.js"]), "10");
+  });
+
+  await t.test("runs the object that subscribes, consumes, joins and follows", async (t) => {
+    const files = { ...manual, "worker.js": blocks[4][1], "client.js": listenerClient };
+    assert.equal(await develop(t, project, files), "1,1,1,1");
   });
 
   await t.test("runs the example", async (t) => {

@@ -22,11 +22,11 @@ export const build = (configFile) => bundle(join(root, configFile), mkdtempSync(
 /**
  * @param {import("./bundle.mjs").Bundle} bundled
  * @param {{ date?: string, vars?: object, config?: (workerUrl: string) => string, nodeFlags?: string[],
- *   workerdFlags?: string[], nodeCount?: number, program?: string }} options
+ *   workerdFlags?: string[], nodeCount?: number, durable?: boolean, program?: string }} options
  */
 export async function deploy(
   bundled,
-  { date, vars, config = defaultConfig, nodeFlags = [], workerdFlags = [], nodeCount = 1, program } = {},
+  { date, vars, config = defaultConfig, nodeFlags = [], workerdFlags = [], nodeCount = 1, durable, program } = {},
 ) {
   const folder = mkdtempSync(join(scratch, "run-"));
   const addresses = await freeAddresses(nodeCount);
@@ -38,7 +38,8 @@ export async function deploy(
   const capnp = configure(bundled, folder, { HYROUTE_URL: urls.join(), HYROUTE_SECRET: secret, ...vars }, date);
   const nodes = addresses.map((address, i) => {
     const serve = ["--listen", address, "--domain", "localhost", "--config", yaml, ...nodeFlags];
-    const member = ["--cluster-listen", members[i], "--cluster-member", `node${i}`, "--data", join(folder, `node${i}`)];
+    const member = ["--cluster-listen", members[i], "--cluster-member", `node${i}`];
+    if (durable || nodeCount > 1) serve.push("--data", join(folder, `node${i}`));
     if (nodeCount > 1) serve.push("--cluster", members.join(), ...member);
     const env = { HYROUTE_SECRET: secret, HYROUTE_CLUSTER_SECRET: nodeCount > 1 ? secret : undefined };
     return new Node(serve, { program, env: { ...process.env, ...env } });
@@ -62,7 +63,7 @@ export async function deploy(
     await client.ready;
     return client;
   };
-  return { url: urls[0], urls, workerUrl, node: nodes[0], nodes, workerd, stop, client: addClient };
+  return { url: urls[0], urls, workerUrl, folder, node: nodes[0], nodes, workerd, stop, client: addClient };
 }
 
 /** @param {string} workerUrl */

@@ -1,5 +1,6 @@
 // Package apitest tests the public API of the Go and the JavaScript client against a real node: with a table of cases
-// that both must answer alike, and with seeded random programs. It needs `make build`.
+// that both must answer alike, and with seeded random programs. It needs `make build`. The model's part for Durable
+// Objects is e2e/workerd/api-model.test.mjs.
 //
 //	export TIER=integration
 //	SEEDS=2000 go test ./e2e/internal/apitest
