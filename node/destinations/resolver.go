@@ -234,6 +234,9 @@ func (r *Resolver) locate(rules *rules, t *transport, request *Request) (Resolut
 	if reserved(res.Name, rules.syntax) && (request.Use == Send || res.Temporary) {
 		return res, refuse(address.NotAuthorized, "reserved")
 	}
+	if r.meansQueueOfTopic(rules, request, res.Destination) {
+		res.Routing = address.Multicast
+	}
 	if res.Routing == address.Unrouted {
 		if res.Routing, err = r.choose(rules, t, res.Name, request.User); err != nil {
 			return res, err

@@ -105,7 +105,7 @@ public final class Differences extends Scenario {
     var audit = topic.getTopicName() + "::" + name;
     pulling(Session.AUTO_ACKNOWLEDGE).createConsumer(session.createTopic(audit));
     send(topic, "m");
-    assertResult(true, false, session.createConsumer(session.createQueue(audit)).receiveNoWait() != null);
+    assertResult(true, true, session.createConsumer(session.createQueue(audit)).receiveNoWait() != null);
   }
 
   @Test public void artemisIdentifiersInSelectors() throws Exception {
