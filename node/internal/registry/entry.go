@@ -28,14 +28,36 @@ type Request struct {
 
 // ParseRequest parses the body of a message to the registry.
 func ParseRequest(body []byte) (*Request, *refusal.Error) {
-	var r Request
 	if len(body) == 0 {
 		return nil, refusal.New(400, "body: missing")
 	}
+	r, refused := decodeRequest(body)
+	if refused == nil && r.wrapsBody() {
+		return decodeRequest(r.Value)
+	}
+	return r, refused
+}
+
+func decodeRequest(body []byte) (*Request, *refusal.Error) {
+	var r Request
 	if err := json.Unmarshal(body, &r); err != nil {
 		return nil, refusal.WrongField(err)
 	}
 	return &r, nil
+}
+
+// wrapsBody reports whether the request's value is itself a body, and not an entry. The client libraries send whatever
+// the application gives them as body.value.
+func (r *Request) wrapsBody() bool {
+	var members struct{ Resource, Value, URL, HypertyID json.RawMessage }
+	if r.Resource != "" {
+		return false
+	}
+	if err := json.Unmarshal(r.Value, &members); err != nil {
+		return false
+	}
+	isEntry := members.URL != nil || members.HypertyID != nil
+	return !isEntry && (members.Resource != nil || members.Value != nil)
 }
 
 // URL returns the address of the entry or the user that the request is about.
