@@ -64,7 +64,9 @@ export class Chat {
   async #send(to: Peer, text: string): Promise<(Node | string)[]> {
     const at = now();
     // Only another demo page answers the clock. Other programs get plain text.
-    const { path } = await this.#me.send(to.address, to.clock?.ahead === undefined ? text : { text, at });
+    const { outcome, path } = await this.#me.send(to.address, to.clock?.ahead === undefined ? text : { text, at });
+    // The node gives no receipt for plain JSON, and may have refused the message.
+    if (outcome !== "delivered") return [make("span", "badge", "unconfirmed"), `to ${to.name}, which gives no receipt`];
     return [badge(path), `to ${to.name}, delivered in ${milliseconds(now() - at)}`];
   }
 

@@ -171,6 +171,12 @@ test("files are accepted, declined and withdrawn", async (t) => {
   await shows(b, "messages", "received");
 });
 
+test("a message without a receipt is not shown as delivered", async (t) => {
+  const page = await visit(await profile(t), "?to=global://nobody");
+  await enter(page, "text", "hello");
+  await shows(page, "messages", "unconfirmed");
+});
+
 test("?to= talks to a program outside the room, and says when it is gone", async (t) => {
   const program = await node.join(t);
   const texts = collect(2);
