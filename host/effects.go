@@ -45,6 +45,10 @@ func (l *loop) record(effect engine.Effect) {
 	w := &l.runtime.watchers
 	switch e := effect.(type) {
 	case *engine.Routed:
+		if e.Reason == engine.ReasonBlocked {
+			l.outbox.noteBlocked(e.From, e.To)
+			return
+		}
 		r := Routed{
 			From: e.From.String(), To: e.To.String(), By: e.By, Peer: e.Peer.String(), Reason: e.Reason, Steps: e.Steps,
 		}

@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -61,7 +62,7 @@ func (r *Runtime) Register(name string, listener Listener) (*Endpoint, error) {
 	result := make(chan error, 1)
 	queued := false
 	if !r.closing.Load() {
-		queued = r.inbox.put(registerInput{e, result})
+		queued = r.inbox.put(registerInput{e, result, !strings.Contains(name, "://")})
 	}
 	if !queued {
 		return nil, &Error{Code: Closed, To: a.String()}
@@ -84,12 +85,14 @@ func (r *Runtime) Register(name string, listener Listener) (*Endpoint, error) {
 type registerInput struct {
 	endpoint *Endpoint
 	result   chan error
+	short    bool // the application gave a name, and not a whole address
 }
 
 func (in registerInput) apply(l *loop) {
 	if err := l.endpoints.register(in.endpoint); err != nil {
 		in.result <- err
 	}
+	checkSubscription(l, in.endpoint.at(), in.short)
 	close(in.result)
 }
 

@@ -9,20 +9,33 @@ import (
 	"github.com/hyroute/hyroute/runtime/engine"
 )
 
+// maxWarned limits the addresses that a runtime warns about, so that ever new ones fill neither memory nor the log.
+const maxWarned = 256
+
 // endpointTable holds the open endpoints. The loop owns it.
 type endpointTable struct {
 	loop      *loop
 	byAddress map[address.Address]*Endpoint
+	warned    map[address.Address]bool
 }
 
 func newEndpointTable(l *loop) *endpointTable {
-	return &endpointTable{loop: l, byAddress: map[address.Address]*Endpoint{}}
+	return &endpointTable{loop: l, byAddress: map[address.Address]*Endpoint{}, warned: map[address.Address]bool{}}
 }
 
 // get returns the endpoint at an address, or nil.
 func (t *endpointTable) get(a address.Address) *Endpoint { return t.byAddress[a] }
 
 func (t *endpointTable) all() []*Endpoint { return slices.Collect(maps.Values(t.byAddress)) }
+
+// warnOnce reports the first problem with an address. The text follows the address.
+func (t *endpointTable) warnOnce(a address.Address, text string) {
+	if t.warned[a] || len(t.warned) >= maxWarned {
+		return
+	}
+	t.warned[a] = true
+	t.loop.runtime.watchers.warnVisibly(a.String() + text)
+}
 
 // register adds an endpoint and tells the core. If the address may be in the node's domain, which is not known yet, the
 // core is told later.

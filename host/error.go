@@ -89,8 +89,8 @@ func (e *Error) Error() string {
 	}
 	b.WriteString(string(e.Code))
 	// Some codes have many causes, and a general meaning beside the actual one would mislead.
-	if meaning := codeDescriptions[e.Code]; meaning != "" &&
-		(e.Code != Refused && e.Code != TooMany && e.Reason == "" || e.Err == nil) {
+	manyCauses := e.Code == Refused || e.Code == TooMany || e.Code == UnsupportedAddress || e.Reason != ""
+	if meaning := codeDescriptions[e.Code]; meaning != "" && (!manyCauses || e.Err == nil) {
 		b.WriteString(": " + meaning)
 	}
 	if e.Err != nil {

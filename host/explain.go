@@ -40,17 +40,48 @@ func (s Steps) MarshalJSON() ([]byte, error) {
 	return json.Marshal(numbers)
 }
 
-// Explain returns the route that a message from the runtime's own address would take now. It sends nothing.
+// Explain returns the route that a message from the runtime's own address would take now. It sends nothing. If the
+// route depends on a node to which the runtime is still connecting, Explain waits for the outcome of that attempt.
 func (r *Runtime) Explain(ctx context.Context, to string) (Explanation, error) {
 	a, err := address.Parse(to)
 	if err != nil {
 		return Explanation{}, &Error{Code: BadAddress, To: to, Err: err}
 	}
-	var explanation Explanation
-	if err := r.query(ctx, explainQuery(r.own.at(), a, &explanation)); err != nil {
-		return Explanation{}, err
+	for {
+		changed := r.links.changed()
+		var explanation Explanation
+		var connecting bool
+		q := explainQuery(r.own.at(), a, &explanation)
+		answered := q.answer
+		q.answer = func(l *loop, effect engine.Effect) bool {
+			connecting = awaitsNode(l, a, effect.(*engine.Explained))
+			return answered(l, effect)
+		}
+		if err := r.query(ctx, q); err != nil {
+			return Explanation{}, err
+		}
+		if !connecting {
+			return explanation, nil
+		}
+		select {
+		case <-changed:
+		case <-r.done:
+			return Explanation{}, &Error{Code: Closed, To: to}
+		case <-ctx.Done():
+			return explanation, nil
+		}
 	}
-	return explanation, nil
+}
+
+// awaitsNode reports whether an explanation lacks a route only because an attempt to connect is still in progress.
+func awaitsNode(l *loop, to address.Address, e *engine.Explained) bool {
+	domain := l.guess.correct(to).Domain()
+	if l.guess.undecided(l.runtime, to) {
+		domain = l.runtime.domain
+	} else if e.Reason != string(NoMessageNode) {
+		return false
+	}
+	return l.runtime.links.get(domain) == linkState{}
 }
 
 // explainQuery returns a query for a route. The query writes the core's answer to explanation, and adds what only the

@@ -170,6 +170,7 @@ func (l *loop) feed(events []engine.Event) {
 		l.do(e)
 	}
 	l.deliveries.endStep()
+	l.outbox.failBlocked()
 	l.persistence.compact()
 }
 

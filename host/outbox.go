@@ -15,16 +15,17 @@ import (
 // known) and released (the core no longer needs its content). A request is settled by its final response or by an
 // error. The loop owns the outbox.
 type outbox struct {
-	posted   sparseArray[posted] // by message number
-	requests map[uint64]uint64   // message numbers by request ID
-	last     uint64              // the last message number assigned
-	waiting  int                 // how many messages are unsettled
+	posted   sparseArray[posted]  // by message number
+	requests map[uint64]uint64    // message numbers by request ID
+	last     uint64               // the last message number assigned
+	waiting  int                  // how many messages are unsettled
+	blocked  map[addressPair]bool // see noteBlocked
 	runtime  *Runtime
 	loop     *loop
 }
 
 func newOutbox(l *loop) *outbox {
-	return &outbox{requests: map[uint64]uint64{}, runtime: l.runtime, loop: l}
+	return &outbox{requests: map[uint64]uint64{}, blocked: map[addressPair]bool{}, runtime: l.runtime, loop: l}
 }
 
 func (o *outbox) elapsed(p *posted) time.Duration { return o.runtime.clock.now().Sub(p.start) }
@@ -217,13 +218,17 @@ func (o *outbox) sweep(p *posted) {
 }
 
 // plain converts a posted message to a plain JSON envelope, for a receiver without sessions. It returns false if the
-// message is unknown or has no JSON form. In the second case it sets the message's fault, so that settle rejects it.
+// message is unknown or cannot be sent so. In the second case it sets the message's fault, so that settle rejects it.
 func (o *outbox) plain(msg uint64, newID func() uint64) (message.Envelope, bool) {
 	p := o.posted.get(msg)
 	if p == nil {
 		return message.Envelope{}, false
 	}
 	c, err := message.ReadContent(p.content)
+	if refusal := checkPublication(o.loop, p, &c); refusal != nil {
+		p.fault = refusal
+		return message.Envelope{}, false
+	}
 	if err == nil && (c.Form == message.Bytes || c.Form == message.CBOR || isProbe(&c) && !p.reply) {
 		err = errors.New("this address accepts only text and JSON, not bytes or CBOR")
 	}

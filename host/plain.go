@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/hyroute/hyroute/runtime/message"
+	"github.com/hyroute/hyroute/stubs"
 )
 
 // plainBody returns the body of the plain JSON envelope for c.
@@ -63,6 +64,14 @@ func contentOf(e message.Envelope) message.Content {
 		c.Body = []byte(text)
 	}
 	return c
+}
+
+// registrationNotice returns a registry's notification as the message that a listener at <entity>/registration gets.
+func registrationNotice(n stubs.Notified) message.Envelope {
+	return message.Envelope{
+		Type: message.Update, From: "domain://registry." + n.Entity.Domain(), To: n.Entity.Join("registration").String(),
+		Body: plainBody(&message.Content{Form: message.Text, Body: []byte(n.Status)}),
+	}
 }
 
 // plainIn is a received plain JSON message, with the number of the transport that it arrived on.

@@ -192,7 +192,7 @@ func (r *Runtime) begin(socket *stubs.Socket, storage *persistence, previous *pr
 	}
 	// Register the runtime's own endpoint before any input is processed. Otherwise, messages in flight to a restarting
 	// program would be refused until the endpoint exists.
-	registerInput{r.own, make(chan error, 1)}.apply(r.loop)
+	registerInput{r.own, make(chan error, 1), true}.apply(r.loop)
 	var stop context.CancelFunc
 	r.alive, stop = context.WithCancel(context.Background())
 	go func() {

@@ -95,6 +95,9 @@ func (t *transports) handle(in stubInput) {
 		t.answered(e)
 	case stubs.Notified:
 		t.loop.tell(&engine.RegistrationNotified{Address: e.Entity, Status: e.Status})
+		if t.loop.endpoints.get(e.Entity.Join("registration")) != nil {
+			t.loop.deliveries.receivePlain(in.stub, registrationNotice(e))
+		}
 	case stubs.Received:
 		t.loop.deliveries.receivePlain(in.stub, e.Envelope)
 	case stubs.LoggedIn:

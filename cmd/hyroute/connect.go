@@ -177,11 +177,12 @@ func (w *nodeWatch) event(n host.NodeChanged) {
 	}
 }
 
-// problem reports problems with the login token, the store, encryption or the name. It ignores other problems, because
-// they concern single frames and sessions recover from them.
+// problem reports problems with the login token, the store, encryption, the name or a publish address. It ignores
+// other problems, because they concern single frames and sessions recover from them.
 func (w *nodeWatch) problem(p host.Problem) {
 	if strings.Contains(p.Text, "login token") || strings.HasPrefix(p.Text, "store ") ||
-		strings.Contains(p.Text, "encryption") || strings.HasPrefix(p.Text, "waiting for the name ") {
+		strings.Contains(p.Text, "encryption") || strings.HasPrefix(p.Text, "waiting for the name ") ||
+		strings.Contains(p.Text, " is a publish address") {
 		w.report("%s", p.Text)
 	}
 }

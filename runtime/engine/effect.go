@@ -166,6 +166,10 @@ type AnswerPeer struct {
 // Generation or a later one, it only resends the offer, provided that the offer is still unanswered.
 type RestartPeer struct{ Stub, Generation uint64 }
 
+// ReasonBlocked is the Reason of a Routed for an incoming message that the policy has refused. The core reports each
+// such message, even with Config.Quiet.
+const ReasonBlocked = "blocked"
+
 // Routed reports that the route from From to To is new or has changed.
 type Routed struct {
 	From, To address.Address

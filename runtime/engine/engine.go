@@ -19,7 +19,7 @@ type Config struct {
 	Seed    uint64          // source of all randomness
 	Domains []string        // domains, besides the runtime's own, whose nodes may be used
 	Direct  bool            // the host can make peer connections
-	Quiet   bool            // suppresses Routed effects
+	Quiet   bool            // suppresses Routed effects for outgoing messages
 	Entries int             // limit on cached registry entries, and on local endpoints; 0 means 100,000
 	Compact bool            // keeps the state small, for a host that stores it after most steps
 }

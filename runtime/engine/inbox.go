@@ -87,10 +87,16 @@ func (ib *inbox) admit(a *arrival) {
 			ib.refuse(a, session.RefuseForbidden)
 		}
 	case policy.No:
+		ib.reportBlocked(a.From, a.To)
 		ib.refuse(a, session.RefuseForbidden)
 	default:
 		ib.deliveries.startSession(&a.Arrived)
 	}
+}
+
+// reportBlocked tells the host that the policy has refused a message, because a call may be waiting for that message.
+func (ib *inbox) reportBlocked(from, to address.Address) {
+	ib.emit(&Routed{From: from, To: to, By: "none", Reason: ReasonBlocked})
 }
 
 // refuseAbsent refuses a message that has no listener. The refusal code tells the sender whether the recipient may have
@@ -129,6 +135,7 @@ func (ib *inbox) admitPlain(ev *JSONReceived) (refusal string) {
 	}
 	switch decision := ib.resolver.AdmitsUser(ev.From, ev.To, ev.User); {
 	case decision == policy.No:
+		ib.reportBlocked(ev.From, ev.To)
 		return "refused"
 	case ib.deliveries.full(ev.To, false):
 		return "too-many"

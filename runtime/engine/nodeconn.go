@@ -250,7 +250,17 @@ func (n *nodeConn) subscribe(j job, addresses ...address.Address) (id uint64) {
 }
 
 // unsubscribe ends a subscription. The request is repeated on each resumed connection until the node answers it.
-func (n *nodeConn) unsubscribe(a address.Address) { n.unsubscribing.add(n, a) }
+// A listener and a lookup can share the subscription to <entity>/registration, which then lasts until both have ended.
+func (n *nodeConn) unsubscribe(a address.Address) {
+	for _, watched := range n.watched {
+		if watched == a {
+			return
+		}
+	}
+	if !n.table.resolver.ListensAt(a) {
+		n.unsubscribing.add(n, a)
+	}
+}
 
 // withdrawUnsubscribe stops repeating the request for an address that is wanted again.
 func (n *nodeConn) withdrawUnsubscribe(a address.Address) { n.unsubscribing.withdraw(a) }

@@ -1,5 +1,5 @@
 import { markRaw } from "./base/frameworks.ts";
-import { canonical } from "./base/address.ts";
+import { canonical, domainOf } from "./base/address.ts";
 import type { Client } from "./api/client.ts";
 import { DestinationHandles } from "./api/destination-handles.ts";
 import { restoredByApplication } from "./api/layers.ts";
@@ -156,11 +156,18 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
     return this.#destinations.temporary();
   }
 
-  /** Reports how a message would be routed now, and why. Nothing is sent. */
+  /** Reports how a message would be routed now, and why. Nothing is sent. Waits for a first connection if need be. */
   async explain(to: string, { wish }: { wish?: "never" } = {}): Promise<Explanation> {
-    const { queries, bridge, options } = this.#client;
-    const address = options.home.correct(canonical(to));
-    return explain(queries.ask, bridge.carriers, this.address, address, wish);
+    const client = this.#client;
+    const { home } = client.options;
+    const address = (): string => home.correct(canonical(to));
+    const domain = (): string => (home.undecided(address()) ? home.domain : domainOf(address()));
+    const ask = (): Promise<Explanation> => explain(client.queries.ask, client.bridge.carriers, this.address, address(), wish);
+    const undecided = home.undecided(address());
+    const explanation = await ask();
+    if (explanation.reason !== "no-message-node" && !undecided) return explanation;
+    await client.readiness.attempted(() => (client.ended ? undefined : domain()));
+    return ask();
   }
 
   /**

@@ -355,7 +355,8 @@ func (m *Membership) explain(failure error, service string) error {
 	case cause.Code == layer.NoListener:
 		answer = roomwire.Answer{Reason: unsupported, Text: "the node is too old for " + service + "; upgrade it"}
 	case cause.Answer == nil || json.Unmarshal(cause.Answer.Body, &answer) != nil:
-		return &layer.Error{Code: cause.Code, To: Label(m.name), Err: cause.Err}
+		maybe := cause.Code == layer.Refused && cause.Maybe // the policy has blocked only the response
+		return &layer.Error{Code: cause.Code, To: Label(m.name), Maybe: maybe, Err: cause.Err}
 	}
 	return m.failure(layer.Refused, answer.Reason, answer.Text)
 }

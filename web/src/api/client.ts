@@ -15,6 +15,7 @@ import type { Delivery } from "../core/run.ts";
 import { closeTime } from "../layers/waiting.ts";
 import type { SavedSession } from "../storage/saved-session.ts";
 import type { FirstStub } from "../transport/carriers.ts";
+import { AddressAdvice } from "./address-advice.ts";
 import { EndpointTable } from "./endpoints.ts";
 import type { Emitter } from "./events.ts";
 import type { Inbox } from "./inbox.ts";
@@ -65,6 +66,7 @@ export class Client {
   /** Why the runtime takes no more calls. */
   ended: HyrouteError | undefined;
 
+  readonly #advice: AddressAdvice;
   readonly #outbox: Outbox;
   readonly #dispatcher: Dispatcher;
   readonly #stalls: StallMonitor;
@@ -97,7 +99,13 @@ export class Client {
       (from, to, value, reply) => this.send(from, to, value, {}, reply),
       (handover) => this.#route(handover),
     );
+    this.#advice = new AddressAdvice(
+      home,
+      (address) => !!this.endpoints.get(address),
+      (warning) => emitter.warnVisibly(warning),
+    );
     this.endpoints = new EndpointTable({
+      advice: this.#advice,
       home,
       push,
       warn,
@@ -257,6 +265,7 @@ export class Client {
       warn,
       runtime: options.home.url,
       domain: options.home.domain,
+      advice: this.#advice,
       outbox: this.#outbox,
       dispatcher: this.#dispatcher,
       datagram: (peer, message) => {

@@ -78,6 +78,22 @@ export class Readiness {
     });
   }
 
+  /** Waits until the first attempt to connect to the node of `domain()` has an outcome, or `domain()` is undefined. */
+  attempted(domain: () => string | undefined): Promise<void> {
+    return new Promise((resolve) => {
+      const check = (timedOut = false): void => {
+        const current = domain();
+        if (current && !this.#nodes.get(current) && !timedOut) return;
+        cancel();
+        this.#waiters.delete(check);
+        resolve();
+      };
+      const cancel = after(this.#timeout, () => check(true));
+      this.#waiters.add(check);
+      this.changed();
+    });
+  }
+
   /** Checks the waiters again, after the current step of the core. */
   changed(): void {
     if (this.#scheduled || this.#waiters.size === 0) return;

@@ -1,6 +1,6 @@
 import { readAddress } from "../base/address.ts";
 import type { Bytes } from "../base/bytes.ts";
-import { HyrouteError } from "../base/errors.ts";
+import { HyrouteError, rejection } from "../base/errors.ts";
 import { Held, type Source } from "../base/held.ts";
 import type { Effect, Event, Path } from "../base/lines.ts";
 import type { Decide } from "../base/policy.ts";
@@ -10,7 +10,7 @@ import type { CoreEvents } from "./events.ts";
 import { contentOf, JsonMessages, refusalOf } from "./json-messages.ts";
 import type { Loop } from "./loop.ts";
 import { Refused } from "./module.ts";
-import type { Outbox } from "./outbox.ts";
+import type { Outbox, Posted } from "./outbox.ts";
 import { type Batch, type Performer, unpack } from "./packed.ts";
 import type { Queries } from "./queries.ts";
 import { decide as askApplication } from "./questions.ts";
@@ -26,6 +26,7 @@ export interface BridgeOptions extends Omit<CarrierOptions, "push" | "received" 
   queries: Queries;
   emitter: { emit<Name extends keyof CoreEvents>(name: Name, event: CoreEvents[Name]): void };
   decide: Decide | undefined;
+  advice: { checkPublication(posted: Posted): HyrouteError | undefined; checkBlocked(from: string): void };
   /** The core refused to register an address. */
   refused(address: string, reason: string): void;
 }
@@ -79,6 +80,7 @@ export class Bridge implements Performer {
     else unpack(effects, names, this);
     this.#options.loop.done();
     this.#dispatcher.flush();
+    this.#outbox.failBlocked();
   }
 
   /** The core rejected an event or trapped on it. */
@@ -149,6 +151,10 @@ export class Bridge implements Performer {
         return this.#deliverLine(effect);
       case "discard":
         return this.#discard(effect.json, effect.reason);
+      case "routed":
+        if (effect.reason !== "blocked") return undefined;
+        this.#options.advice.checkBlocked(effect.from);
+        return this.#outbox.noteBlocked(effect.from, effect.to);
       case "forward":
         return this.#sendJson(effect.msg, effect.stub);
       case "settle":
@@ -218,8 +224,13 @@ export class Bridge implements Performer {
   readonly #allowsPlainJson = (address: string): boolean =>
     this.#options.privacy.allowsPlainJson(address, this.#options.runtime);
 
+  readonly #checkJson = (posted: Posted): HyrouteError | undefined => {
+    const refusal = this.#options.advice.checkPublication(posted);
+    return this.#allowsPlainJson(posted.to) ? refusal : rejection("not-encrypted", posted.to, false);
+  };
+
   #sendJson(msg: number, stub: number): void {
-    const json = this.#outbox.json(msg, this.#allowsPlainJson);
+    const json = this.#outbox.json(msg, this.#checkJson);
     if (json) this.carriers.node(stub)?.sendJson(json);
   }
 

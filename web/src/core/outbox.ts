@@ -53,6 +53,7 @@ export class Outbox {
   readonly #early = new Map<Posted, PostedEvent>();
   readonly #posted: Map<number, Posted>;
   readonly #requests = new Map<number, number>(); // by id: msg
+  readonly #blocked = new Set<string>(); // local and remote address
   readonly #memory = new Memory();
   #next = 1;
   // A late response to an earlier run under the same name must not match a request of this one.
@@ -142,13 +143,15 @@ export class Outbox {
     return bytes ? [bytes] : [];
   }
 
-  /** The posted message as JSON; undefined, and it will be rejected, if JSON can not hold it or is not `allowed`. */
-  json(msg: number, allowed: (to: string) => boolean): Json | undefined {
+  /** The posted message as JSON; undefined, and it will be rejected, if JSON can not hold it or `check` returns an error. */
+  json(msg: number, check: (posted: Posted) => HyrouteError | undefined): Json | undefined {
     const posted = this.#posted.get(msg);
     const bytes = this.#content(posted);
-    if (!posted || !bytes || (posted.call?.id === probeId && !posted.call.replyTo)) return undefined;
-    if (!allowed(posted.to)) {
-      posted.fault = rejection("not-encrypted", posted.to, false);
+    if (!posted || !bytes) return undefined;
+    const refusal = check(posted);
+    if (posted.call?.id === probeId && !posted.call.replyTo) return undefined;
+    if (refusal) {
+      posted.fault = refusal;
       return undefined;
     }
     if (formOf(bytes) === formBytes || formOf(bytes) === formCbor) {
@@ -227,6 +230,23 @@ export class Outbox {
     else if (code < 400) this.#resolve(posted, message);
     else this.fail(posted, new HyrouteError(code === 404 ? "not-found" : "refused", `request to ${posted.to}: the receiver answered ${code}`, { cause: message }));
     return true;
+  }
+
+  /** The policy has refused an incoming message in the current step. */
+  noteBlocked(from: string, to: string): void {
+    this.#blocked.add(`${to} ${from}`);
+  }
+
+  /** Fails the requests whose responses the policy refuses. Called once after a step, so that a burst costs one search. */
+  failBlocked(): void {
+    if (this.#blocked.size === 0) return;
+    for (const msg of this.#requests.values()) {
+      const posted = this.#posted.get(msg);
+      if (!posted || !this.#blocked.has(`${posted.from} ${posted.to}`)) continue;
+      const text = `request to ${posted.to}: this runtime's policy blocks the response from ${posted.to} (it may still have been delivered)`;
+      this.cancel(posted, new HyrouteError("refused", text, { maybe: true }));
+    }
+    this.#blocked.clear();
   }
 
   /** The machine could not take the message. */

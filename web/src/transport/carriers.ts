@@ -5,6 +5,7 @@ import type { Payload } from "../base/held.ts";
 import type { Json } from "../base/json.ts";
 import type { Effect, Event, Path } from "../base/lines.ts";
 import type { Acceptance } from "./connection-errors.ts";
+import { readNotification } from "./node-messages.ts";
 import { NodeStub, type NodeStubOptions } from "./node-stub.ts";
 import type { Opening } from "./opening.ts";
 import { prepare } from "./peer.ts";
@@ -242,6 +243,8 @@ export class Carriers {
         this.#push(event, payload);
       },
       received: (json: Json) => {
+        // The core subscribes to notifications for its own lookups, and has had this one.
+        if (readNotification(json) && !this.#options.listensAt(json.to)) return;
         if (json.to === `${runtime}/p2p`) this.#direct.signalling.receive(json);
         else this.#options.received(json, number);
       },

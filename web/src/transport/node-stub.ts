@@ -331,7 +331,7 @@ export class NodeStub {
     if (json.type === "response" && json.to === this.#asker) return this.#answered(link, json);
     const notification = readNotification(json);
     if (typeof notification === "string") return this.#complain(notification);
-    if (notification) return this.#options.push(() => notification);
+    if (notification) this.#options.push(() => notification);
     if (!this.#options.home) json.user = undefined;
     this.#options.received(json, this);
   }

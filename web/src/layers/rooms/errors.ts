@@ -24,5 +24,6 @@ export function roomError(room: string, cause: HyrouteError, service = "rooms"):
       ? { reason: "unsupported", text: `the node is too old for ${service}; upgrade it` }
       : (cause.cause as Incoming | undefined)?.value;
   const text = `${labelOf(room)}: ${refusal?.text ?? cause.message}`;
-  return new HyrouteError(refusal ? "refused" : cause.code, text, { cause, reason: refusal?.reason });
+  const maybe = cause.code === "refused" && cause.maybe; // the policy has blocked only the response
+  return new HyrouteError(refusal ? "refused" : cause.code, text, { cause, reason: refusal?.reason, maybe });
 }
