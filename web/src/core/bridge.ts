@@ -225,8 +225,8 @@ export class Bridge implements Performer {
     this.#options.privacy.allowsPlainJson(address, this.#options.runtime);
 
   readonly #checkJson = (posted: Posted): HyrouteError | undefined => {
-    const refusal = this.#options.advice.checkPublication(posted);
-    return this.#allowsPlainJson(posted.to) ? refusal : rejection("not-encrypted", posted.to, false);
+    if (!this.#allowsPlainJson(posted.to)) return rejection("not-encrypted", posted.to, false);
+    return this.#options.advice.checkPublication(posted);
   };
 
   #sendJson(msg: number, stub: number): void {
