@@ -68,7 +68,7 @@ type Options struct {
 	Decide func(Question) string
 	// Module is the content of hyroute.wasm, to run the routing core under wazero. nil: the core that is linked in.
 	Module []byte
-	// ModuleCache is a directory that caches the compiled Module. Empty: no cache.
+	// ModuleCache is a directory that caches the compiled Module. Damaged files in it are replaced. Empty: no cache.
 	ModuleCache string
 	// Trace receives a recording of the core's input and output, for hyroute replay.
 	Trace io.Writer

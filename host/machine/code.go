@@ -5,6 +5,9 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
 	"sync"
 
 	"github.com/tetratelabs/wazero"
@@ -14,10 +17,11 @@ import (
 // abiVersion is the version of wasm/ABI.md that this package implements.
 const abiVersion = 9
 
-// memoryPages is the memory limit of one instance: 512 MiB in pages of 64 KiB. The whole address space is reserved at
-// the start, so that growing the memory never copies it; copying 300 MiB would pause the runtime for a second.
-// Untouched pages use no physical memory.
-const memoryPages = 8192
+// memoryPages is the memory limit of one instance, 512 MiB, in pages of pageSize bytes.
+const (
+	memoryPages = 8192
+	pageSize    = 64 << 10
+)
 
 // code is a compiled module, which all instances with the same codeKey share. It is safe for concurrent use.
 type code struct {
@@ -45,14 +49,52 @@ func compile(ctx context.Context, wasm []byte, cacheDir string) (*code, error) {
 	if c := codes[key]; c != nil {
 		return c, nil
 	}
-	config := wazero.NewRuntimeConfig().WithMemoryLimitPages(memoryPages).WithMemoryCapacityFromMax(true)
-	if cacheDir != "" {
-		cache, err := wazero.NewCompilationCacheWithDir(cacheDir)
-		if err != nil {
-			return nil, fmt.Errorf("machine: cache folder for compiled code: %w", err)
-		}
-		config = config.WithCompilationCache(cache)
+	c, err := compileWithCache(ctx, wasm, key)
+	if err != nil {
+		return nil, err
 	}
+	codes[key] = c
+	return c, nil
+}
+
+// compileWithCache uses the key's cache folder, if it has one. The cache only saves time, so nothing in that folder
+// makes it fail.
+func compileWithCache(ctx context.Context, wasm []byte, key codeKey) (*code, error) {
+	if key.cacheDir == "" {
+		return newCode(ctx, wasm, nil)
+	}
+	if err := os.MkdirAll(key.cacheDir, 0o700); err != nil {
+		return nil, fmt.Errorf("machine: cache folder for compiled code: %w", err)
+	}
+	// The application may keep other files in its folder.
+	cache := diskCache(filepath.Join(key.cacheDir, fmt.Sprintf("hyroute-%x", key.sum[:8])))
+	c, cacheErr := newCachedCode(ctx, wasm, cache)
+	var err error
+	if cacheErr == nil {
+		cacheErr = cache.writeChecksums()
+	} else {
+		c, err = newCode(ctx, wasm, nil)
+	}
+	if err == nil && cacheErr != nil {
+		slog.Warn("hyroute: cannot cache the compiled module", "folder", key.cacheDir, "error", cacheErr)
+	}
+	return c, err
+}
+
+func newCachedCode(ctx context.Context, wasm []byte, folder diskCache) (*code, error) {
+	if err := folder.removeDamaged(); err != nil {
+		return nil, err
+	}
+	cache, err := wazero.NewCompilationCacheWithDir(string(folder))
+	if err != nil {
+		return nil, err
+	}
+	return newCode(ctx, wasm, cache)
+}
+
+// newCode compiles the module. cache may be nil.
+func newCode(ctx context.Context, wasm []byte, cache wazero.CompilationCache) (*code, error) {
+	config := wazero.NewRuntimeConfig().WithMemoryLimitPages(memoryPages).WithCompilationCache(cache)
 	runtime := wazero.NewRuntimeWithConfig(ctx, config)
 	if _, err := wasi_snapshot_preview1.Instantiate(ctx, runtime); err != nil {
 		return nil, fmt.Errorf("machine: WASI: %w", err)
@@ -62,9 +104,16 @@ func compile(ctx context.Context, wasm []byte, cacheDir string) (*code, error) {
 		runtime.Close(ctx)
 		return nil, fmt.Errorf("machine: compile the module: %w", err)
 	}
-	c := &code{runtime: runtime, compiled: compiled}
-	codes[key] = c
-	return c, nil
+	return &code{runtime: runtime, compiled: compiled}, nil
+}
+
+// initialMemory returns the size of a new instance's memory, in bytes.
+func (c *code) initialMemory() int {
+	size := 0
+	for _, memory := range c.compiled.ExportedMemories() {
+		size = max(size, int(memory.Min())*pageSize)
+	}
+	return size
 }
 
 // instanceConfig returns the configuration of every instance. The module's Go runtime needs the clock, because it

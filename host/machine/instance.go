@@ -39,9 +39,14 @@ func (r *refusedError) Error() string { return "machine: the module refused: " +
 
 // start instantiates the module, and checks its exports and its ABI version.
 func start(ctx context.Context, c *code) (*instance, error) {
+	ctx, free, err := withMemory(ctx, c.initialMemory())
+	if err != nil {
+		return nil, err
+	}
 	stderr := &tail{}
 	module, err := c.runtime.InstantiateModule(ctx, c.compiled, instanceConfig(stderr))
 	if err != nil {
+		free()
 		return nil, fmt.Errorf("machine: start the module: %w %s", err, stderr.text)
 	}
 	in := &instance{ctx: ctx, module: module, memory: module.Memory(), stderr: stderr, stack: make([]uint64, 1)}

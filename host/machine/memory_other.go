@@ -5,4 +5,6 @@ package machine
 import "context"
 
 // withMemory returns ctx unchanged, so instances allocate their memory on the Go heap.
-func withMemory(ctx context.Context) context.Context { return ctx }
+func withMemory(ctx context.Context, _ int) (_ context.Context, free func(), _ error) {
+	return ctx, func() {}, nil
+}

@@ -9,23 +9,23 @@ import (
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
-func TestMemoryGrowsInPlaceAndGoes(t *testing.T) {
-	for name, memory := range map[string]interface {
-		Reallocate(uint64) []byte
-		Free()
-	}{"mapped": reserve(0, 1<<24), "heap": &heapMemory{}} {
-		b := memory.Reallocate(1 << 16)
-		b[0], b[1<<16-1] = 1, 2
-		b = memory.Reallocate(1 << 20)
-		if len(b) != 1<<20 || b[0] != 1 || b[1<<16-1] != 2 || b[1<<16] != 0 || b[1<<20-1] != 0 {
-			t.Errorf("%s: growing lost something", name)
-		}
-		if name == "mapped" && memory.Reallocate(1<<24+1) != nil {
-			t.Errorf("grew above the limit")
-		}
-		memory.Free()
-		memory.Free()
+func TestMemoryGrowsUpToItsLimit(t *testing.T) {
+	all, err := mapAnonymous(pageSize)
+	if err != nil {
+		t.Fatal(err)
 	}
+	memory := &mappedMemory{all: all}
+	b := memory.Reallocate(1 << 16)
+	b[0], b[1<<16-1] = 1, 2
+	b = memory.Reallocate(1 << 20)
+	if len(b) != 1<<20 || b[0] != 1 || b[1<<16-1] != 2 || b[1<<16] != 0 || b[1<<20-1] != 0 {
+		t.Error("growing lost something")
+	}
+	if memory.Reallocate(memoryPages*pageSize+1) != nil {
+		t.Error("grew above the limit")
+	}
+	memory.Free()
+	memory.Free()
 }
 
 // TestInstancesWeighNothingOnTheHeap: what is reserved for a module must not keep the collector of this program from

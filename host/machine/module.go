@@ -91,7 +91,7 @@ func RestoreModule(wasm, snapshot []byte, o Options) (Machine, error) {
 }
 
 func load(wasm []byte, o Options) (*module, error) {
-	ctx := withMemory(context.Background())
+	ctx := context.Background()
 	code, err := compile(ctx, wasm, o.CacheDir)
 	if err != nil {
 		return nil, err
