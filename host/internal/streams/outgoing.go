@@ -196,25 +196,29 @@ func (s *outgoing) copy(source io.Reader) {
 		return
 	}
 	buffer := make([]byte, MaxBody)
+	packets := coalescer{send: s.writeAll}
+	total := s.sent.Load()
 	for !link.ended.Load() {
 		n, err := source.Read(buffer)
-		total := s.sent.Load() + int64(n)
+		total += int64(n)
 		switch {
 		case err != nil && err != io.EOF:
+			packets.wait()
 			s.sourceFailed(err)
 		case !link.offer.Allows(total, err == io.EOF):
 			link.fail("size-mismatch", fmt.Errorf("read %d bytes, expected %d", total, link.offer.Length()))
 		default:
 			s.track(buffer[:n], err == io.EOF || total == link.offer.Length())
-			for rest := buffer[:n]; len(rest) > 0 && !link.ended.Load(); {
-				rest = rest[s.write(rest):]
-			}
+			packets.write(buffer[:n])
 		}
-		if err == io.EOF && !link.ended.Load() {
-			link.inDoubt.Store(true)
-			link.send(Packet{Kind: KindEnd, Offset: total}, nil, nil)
-			return
+		if err == io.EOF {
+			break
 		}
+	}
+	packets.wait()
+	if !link.ended.Load() {
+		link.inDoubt.Store(true)
+		link.send(Packet{Kind: KindEnd, Offset: total}, nil, nil)
 	}
 }
 
@@ -248,6 +252,13 @@ func (s *outgoing) creditAfter(offset int64) int64 {
 		s.credited.wait(s.link.ctx)
 	}
 	return 0
+}
+
+// writeAll sends all of piece, unless the stream ends first.
+func (s *outgoing) writeAll(piece []byte) {
+	for len(piece) > 0 && !s.link.ended.Load() {
+		piece = piece[s.write(piece):]
+	}
 }
 
 // write sends as much of piece as the credit allows, and returns that length; 0 if the stream has ended.

@@ -5,6 +5,7 @@ import type { Port } from "../port.ts";
 import { sleep } from "../waiting.ts";
 import { blockHashes, blockSize } from "./block-hashes.ts";
 import { type Checksum, extend, noBytes, verify } from "./checksum.ts";
+import { Coalescer } from "./coalescer.ts";
 import type { Limiter } from "./limiter.ts";
 import type { Link } from "./link.ts";
 import { Kind, type Packet } from "./packet.ts";
@@ -115,7 +116,7 @@ export class Outgoing {
 
   async #copy(): Promise<void> {
     const link = this.#link;
-    const source = this.#sent > 0 ? skipTo(this.#sent, this.#source) : this.#source;
+    const source = new Coalescer(this.#sent > 0 ? skipTo(this.#sent, this.#source) : this.#source);
     const { size } = link.route.offer;
     while (!link.ended) {
       const { done, value } = await source.read();

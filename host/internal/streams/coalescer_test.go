@@ -1,0 +1,33 @@
+package streams
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+)
+
+func TestSmallPiecesAreJoinedOnlyWhileTheyMustWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sent := make(chan string)
+		c := coalescer{send: func(b []byte) { sent <- string(b) }}
+		c.write([]byte("alone"))
+		synctest.Wait()
+		large := strings.Repeat("L", MaxBody/2)
+		written := 0
+		go func() {
+			for ; written < MaxBody+1; written++ {
+				c.write([]byte("s"))
+			}
+			c.write([]byte(large))
+		}()
+		synctest.Wait()
+		if written != MaxBody {
+			t.Errorf("%d bytes are waiting, want %d", written, MaxBody)
+		}
+		for _, want := range []string{"alone", strings.Repeat("s", MaxBody), "s", large} {
+			if got := <-sent; got != want {
+				t.Fatalf("sent %.5q of %d bytes, want %.5q of %d", got, len(got), want, len(want))
+			}
+		}
+	})
+}
