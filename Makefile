@@ -79,9 +79,10 @@ editor chat: build
 	cd examples/$@ && rm -rf node_modules/hyroute{,-server} && npm install --no-audit --no-fund
 	cd examples/$@ && HYROUTE="$(CURDIR)/bin/hyroute" npm start
 
-dist: bin/hyroute.wasm web/dist/.built web/server/dist/index.js ## build one binary with the demo page inside, and the npm tarballs
+dist: bin/hyroute.wasm web/dist/.built web/server/dist/index.js ## build one binary with the demo page inside, the module and the npm tarballs
 	@mkdir -p dist && rm -rf dist/hyroute-*.tgz dist/server/*.tgz dist/server/no-registry
 	$(build_release) -o dist/hyroute ./cmd/hyroute
+	cp bin/hyroute.wasm dist
 	cd web && npm pack --silent --pack-destination ../dist
 	node web/server/pack.mjs dist/server $$(go env GOOS)/$$(go env GOARCH)=dist/hyroute
 	@ls -l dist dist/server
@@ -89,7 +90,7 @@ dist: bin/hyroute.wasm web/dist/.built web/server/dist/index.js ## build one bin
 docs: web/$(installed) site/$(installed) ## build the manual and the TypeScript reference as a static site in dist/site
 	node site/build.mjs
 
-release: bin/hyroute.wasm web/dist/.built web/server/dist/index.js ## build dist/release: a binary for each of PLATFORMS, the npm tarballs and SHA256SUMS
+release: bin/hyroute.wasm web/dist/.built web/server/dist/index.js ## build dist/release: a binary for each of PLATFORMS, the module, the npm tarballs and SHA256SUMS
 	@rm -rf dist/release && mkdir -p dist/release
 	version=$$(node -p 'require("./web/package.json").version'); \
 	for platform in $(PLATFORMS); do \
@@ -99,8 +100,9 @@ release: bin/hyroute.wasm web/dist/.built web/server/dist/index.js ## build dist
 	  binaries+=("$$platform=$$binary"); \
 	done; \
 	node web/server/pack.mjs dist/release/server "$${binaries[@]}"
+	cp bin/hyroute.wasm dist/release
 	cd web && npm pack --silent --pack-destination ../dist/release
-	cd dist/release && $$(command -v sha256sum || echo shasum -a 256) hyroute-* server/*.tgz server/*/*.tgz | \
+	cd dist/release && $$(command -v sha256sum || echo shasum -a 256) hyroute* server/*.tgz server/*/*.tgz | \
 	  tee SHA256SUMS
 
 # Node.js brings Mozilla's CA roots. This computer's own file may hold private ones.

@@ -1,6 +1,6 @@
 import { download } from "../base/download.ts";
 import { HyrouteError } from "../base/errors.ts";
-import { compile, Door, type ModuleSource, Unavailable } from "./module.ts";
+import { checkAllowed, compile, Door, isWorkerd, type ModuleSource, Unavailable } from "./module.ts";
 
 // About 8 s, which is within the default `readyTimeout`. A page cannot tell a network failure from a refusal by CORS.
 const maxRetries = 5;
@@ -58,6 +58,7 @@ async function fetchModule(
   given: ModuleSource | undefined,
   again: (late: boolean) => boolean,
 ): Promise<WebAssembly.Module> {
+  if (isWorkerd()) checkAllowed(await given);
   const source = given ?? beside();
   const isUrl = typeof source === "string" || source instanceof URL;
   const start = performance.now();

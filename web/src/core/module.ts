@@ -48,14 +48,21 @@ function checkPresent(): void {
   throw new HyrouteError("no-webassembly", "hyroute needs WebAssembly, which is missing or turned off here, as in Lockdown Mode");
 }
 
-/** Throws `no-webassembly`, or `wasm-unsafe-eval` if the Content-Security-Policy of the page forbids WebAssembly. */
+/** Whether this is the runtime of Cloudflare Workers. Its `navigator` depends on the compatibility date. @internal */
+export function isWorkerd(): boolean {
+  return "WebSocketPair" in globalThis;
+}
+
+/** Throws `no-webassembly`, or `wasm-unsafe-eval` if a page's Content-Security-Policy or workerd forbids compiling. */
 export function checkAllowed(source: ModuleSource | undefined): void {
   checkPresent();
   if (source instanceof WebAssembly.Module) return;
   try {
     new WebAssembly.Module(Uint8Array.of(0, 0x61, 0x73, 0x6d, 1, 0, 0, 0));
   } catch (cause) {
-    const text = "the Content-Security-Policy of this page forbids WebAssembly: add 'wasm-unsafe-eval' to its script-src";
+    const text = isWorkerd()
+      ? 'a Cloudflare worker cannot compile WebAssembly: import connect from "hyroute/cloudflare", which has the module built in'
+      : "the Content-Security-Policy of this page forbids WebAssembly: add 'wasm-unsafe-eval' to its script-src";
     throw new HyrouteError("wasm-unsafe-eval", text, { cause });
   }
 }
