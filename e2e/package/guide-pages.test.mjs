@@ -1,5 +1,6 @@
 // Builds the pages in the manual's guides with the tarball, and uses them in Chromium.
 import assert from "node:assert/strict";
+import { EventEmitter, once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -37,7 +38,7 @@ describe("the guides' pages", { ...long, timeout: 1_200_000 }, () => {
   });
   after(() => chromium.close());
 
-  async function visit(t, url) {
+  async function visit(t, url, moduleGate) {
     const page = await chromium.newPage();
     const faults = [];
     page.on("pageerror", (error) => faults.push(String(error)));
@@ -46,6 +47,7 @@ describe("the guides' pages", { ...long, timeout: 1_200_000 }, () => {
     });
     t.after(() => page.close().then(() => assert.deepEqual(faults, [])));
     page.setDefaultTimeout(90_000);
+    if (moduleGate) await page.route("**/*.wasm*", (route) => moduleGate.then(() => route.continue()));
     await page.goto(url);
     return page;
   }
@@ -90,7 +92,14 @@ describe("the guides' pages", { ...long, timeout: 1_200_000 }, () => {
   });
 
   test("a production build of Next.js", async (t) => {
-    const project = await projectWith("next", [...react, "next@16.5.3", "jose@6"]);
+    const project = await projectWith("next", [
+      ...react,
+      "next@16.5.3",
+      "jose@6",
+      "yjs@13.6.33",
+      "y-protocols@1.0.7",
+      "lib0@0.2",
+    ]);
     const { otherPort } = await follow(t, project, ["nextjs.md"], ["--config", "node.yaml"]);
     const next = ["env", "NEXT_TELEMETRY_DISABLED=1", `JWT_SECRET=${secret.JWT_SECRET}`, "node_modules/.bin/next"];
     const url = `http://localhost:${otherPort}`;
@@ -108,9 +117,35 @@ describe("the guides' pages", { ...long, timeout: 1_200_000 }, () => {
         const response = await fetch(`${url}/api/announce`, { method: "POST", body: "closing soon" });
         assert.equal(response.status, 200);
         for (const page of [a, b]) await shows(page, "pre", "backend: closing soon");
+        await useBoard(t, `${url}/board`, `built with ${bundler}`);
       });
     }
   });
+
+  /** @param {import("node:test").TestContext} t @param {string} url @param {string} text */
+  async function useBoard(t, url, text) {
+    const author = await visit(t, url);
+    await author.fill("textarea", text);
+    const lines = (await author.locator("li").count()) + 1;
+    await author.getByRole("button", { name: "Greet" }).click();
+    await author
+      .locator("li")
+      .nth(lines - 1)
+      .waitFor();
+    await shows(author, "p", "Saved");
+    await author.close();
+
+    const download = new EventEmitter();
+    const page = await visit(t, url, once(download, "allowed"));
+    assert.equal(await page.inputValue("textarea"), text);
+    assert.equal(await page.locator("li").count(), lines);
+    await page.fill("textarea", `${text}, typed early`);
+    await shows(page, "p", "Saving");
+    download.emit("allowed");
+    await shows(page, "p", "Saved");
+    assert.ok((await (await fetch(url)).text()).includes(`>${text}, typed early</textarea>`));
+    assert.equal(await page.locator("li").count(), lines);
+  }
 });
 
 /**

@@ -15,6 +15,8 @@ export { connect, load, type ConnectOptions } from "./connect.ts";
 export { HyrouteError, type Code, type Warning } from "./base/errors.ts";
 /** For hyroute/cloudflare. @internal */
 export { StoredSession as _StoredSession } from "./stored-session.ts";
+/** For hyroute/react. @internal */
+export { decode as _decodeCbor } from "./base/cbor.ts";
 export { clearStorage } from "./storage/clear.ts";
 export { receiveFile, type ReceivedFile } from "./api/receive-file.ts";
 export { fingerprint } from "./base/fingerprint.ts";

@@ -3,6 +3,7 @@
  *
  * @module
  */
+export type { LogPage } from "../log-page.ts";
 export { useRoomEvent, useRuntimeEvent } from "./use-event.ts";
 export { type UseRoomOptions, type UseRoomResult, useRoom } from "./use-room.ts";
 export { type UseRoomLogOptions, type UseRoomLogResult, useRoomLog } from "./use-room-log.ts";

@@ -2,13 +2,17 @@ import { useCallback, useEffect, useState, useSyncExternalStore } from "react";
 import { HyrouteError } from "../../base/errors.ts";
 import type { Untyped } from "../../base/message.ts";
 import type { Room, RoomLog, RoomLogEntry } from "../../index.ts";
+import type { LogPage } from "../log-page.ts";
 import { EntryList, emptyList, type ListState } from "./entry-list.ts";
 import { useLatest } from "./use-latest.ts";
+import { usePreloadedEntries } from "./use-preloaded-entries.ts";
 
 /** The options of `useRoomLog`. */
 export interface UseRoomLogOptions {
   /** How many entries it loads at first, and with each `loadOlder`. Default 50. */
   last?: number;
+  /** What a server has read with `GET logs/ROOM?last=…`. It is in `entries` until the node's own entries arrive. */
+  preloaded?: LogPage | null | undefined;
 }
 
 /** The result of `useRoomLog`. Its functions stay the same between renders. */
@@ -61,7 +65,8 @@ export function useRoomLog<State, Value, Entry = Untyped>(
   room: Room<State, Value, Entry> | null | undefined,
   options?: UseRoomLogOptions,
 ): UseRoomLogResult<Entry>;
-export function useRoomLog(room: Room | null | undefined, { last = 50 }: UseRoomLogOptions = {}): UseRoomLogResult {
+export function useRoomLog(room: Room | null | undefined, options: UseRoomLogOptions = {}): UseRoomLogResult {
+  const { last = 50 } = options;
   const list = useListOf(room?.name);
   const latest = useLatest({ room, last, list });
 
@@ -77,7 +82,10 @@ export function useRoomLog(room: Room | null | undefined, { last = 50 }: UseRoom
   }, [room, list, latest]);
 
   const read = (): ListState => (room ? list.state : emptyList);
-  const { entries, hasOlder, gaps, loaded, error } = useSyncExternalStore(list.subscribe, read, read);
+  const { hasOlder, gaps, loaded, ...live } = useSyncExternalStore(list.subscribe, read, read);
+  const preloaded = usePreloadedEntries(options.preloaded, last, loaded || !!live.error);
+  const entries = preloaded.entries ?? live.entries;
+  const error = live.error ?? preloaded.error;
   const open = useCallback(() => logOf(latest.current.room, latest.current.last), [latest]);
   const loadOlder = useCallback(async () => {
     const { list, last } = latest.current;

@@ -4,16 +4,23 @@
  * @module
  */
 import { useCallback, useEffect, useMemo, useRef, useState, useSyncExternalStore } from "react";
-import { Doc } from "yjs";
+import type { Doc } from "yjs";
 import type { HyrouteError, Runtime } from "../../index.ts";
+import type { LogPage } from "../log-page.ts";
 import { useResource } from "../react/use-resource.ts";
-import { HyrouteProvider, type ProviderOptions, type ProviderStatus } from "../yjs/index.ts";
+import { _hasOwnContents, HyrouteProvider, type ProviderOptions, type ProviderStatus } from "../yjs/index.ts";
 import { dropped, isSaving, keepSaving, resumeSaving, watchSaving } from "./left-documents.ts";
+import { useDocument } from "./use-document.ts";
 
 /** Options of `useYjs`. */
 export interface UseYjsOptions extends ProviderOptions {
   /** The document to share. By default the hook makes one for each name. */
   doc?: Doc;
+  /**
+   * With `store`: what a server has read with `GET logs/NAME.yjs`. The document has it from the first render on. If the
+   * log has been deleted since, the hook returns a new document.
+   */
+  preloaded?: LogPage | null | undefined;
 }
 
 /** The result of `useYjs`. */
@@ -62,9 +69,10 @@ const shared = new WeakSet<Doc>();
 export function useYjs(
   runtime: Runtime | null | undefined,
   name: string | null | undefined,
-  { doc: given, awareness, ...options }: UseYjsOptions = {},
+  { doc: given, awareness, preloaded, ...options }: UseYjsOptions = {},
 ): UseYjsResult {
-  const doc = useDocument(name, given ?? awareness?.doc);
+  const shown = useDocument(name, { given: given ?? awareness?.doc, preloaded, store: options.store });
+  const { doc } = shown;
   const source = useMemo(() => runtime && { runtime, doc, awareness }, [runtime, doc, awareness]);
   const [failure, setFailure] = useState<{ provider: HyrouteProvider; error: HyrouteError }>();
   const [earlier, reportEarlier] = useEarlierError(name);
@@ -77,6 +85,7 @@ export function useYjs(
       // What an earlier runtime could not save is still in this document.
       if (shared.has(doc) && !given) reportEarlier(undefined);
       shared.add(doc);
+      shown.watch(provider);
       if (options.store) resumeSaving(place, doc);
       provider.on("status", ({ status }) => status === "connected" && setFailure(undefined));
       provider.on("saved", (saved) => saved && provider.synced && setFailure(undefined));
@@ -95,6 +104,7 @@ export function useYjs(
     () => undefined,
   );
   useUnsharedEdits(options.store && !given && !awareness ? name : undefined, doc, reportEarlier);
+  const editedEarly = useEarlyEdits(preloaded && !provider ? doc : undefined);
   const saving = useSyncExternalStore(
     watchSaving,
     () => isSaving(runtime),
@@ -108,12 +118,13 @@ export function useYjs(
       useField(provider, "status") ?? (name && !error && options.connect !== false ? "connecting" : "disconnected"),
     synced: useSynced(provider, failure?.provider === provider),
     readOnly: useField(provider, "readOnly") ?? false,
-    hasUnsyncedChanges: (useField(provider, "hasUnsyncedChanges") ?? false) || saving,
+    hasUnsyncedChanges: (useField(provider, "hasUnsyncedChanges") ?? editedEarly) || saving,
     saved: (useField(provider, "saved") ?? false) && !saving,
     error:
       error ??
       (failure?.provider === provider ? failure?.error : undefined) ??
-      (saving || earlier?.reason === "undelivered" ? earlier : undefined),
+      (saving || earlier?.reason === "undelivered" ? earlier : undefined) ??
+      shown.error,
   };
 }
 
@@ -162,19 +173,25 @@ function useUnsharedEdits(name: string | null | undefined, doc: Doc, report: (er
       shown.current = undefined;
       // StrictMode mounts it again at once.
       queueMicrotask(() => {
-        if (name && shown.current !== doc && !shared.has(doc) && doc.store.clients.size > 0) report(dropped(name));
+        if (name && shown.current !== doc && !shared.has(doc) && _hasOwnContents(doc)) report(dropped(name));
       });
     };
   }, [name, doc, report]);
 }
 
-// A new name gets a new document, or the two would be merged. It is state, because React may discard a memo.
-function useDocument(name: string | null | undefined, given: Doc | undefined): Doc {
-  const [own, setOwn] = useState(() => ({ name, doc: new Doc() }));
-  if (own.name === name) return given ?? own.doc;
-  const doc = new Doc();
-  setOwn({ name, doc });
-  return given ?? doc;
+/** Whether a document has been edited while it waits for its first provider. */
+function useEarlyEdits(doc: Doc | undefined): boolean {
+  const subscribe = useCallback(
+    (changed: () => void) => {
+      doc?.on("update", changed);
+      return () => doc?.off("update", changed);
+    },
+    [doc],
+  );
+  // `shared` has the document one render before the hook has its provider.
+  const isFirst = useMemo(() => !!doc && !shared.has(doc), [doc]);
+  const read = (): boolean => isFirst && _hasOwnContents(doc!);
+  return useSyncExternalStore(subscribe, read, read);
 }
 
 function useField<Name extends keyof HyrouteProvider>(

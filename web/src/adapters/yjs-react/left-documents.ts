@@ -1,8 +1,8 @@
 // Documents that useYjs no longer shows, and whose edits are not saved yet.
-import { applyUpdate, Doc, encodeStateAsUpdate } from "yjs";
+import { type Doc, encodeStateAsUpdate } from "yjs";
 import { HyrouteError } from "../../base/errors.ts";
 import type { Runtime } from "../../index.ts";
-import { _applyRemotely, HyrouteProvider } from "../yjs/index.ts";
+import { _applyRemotely, _copyDocument, _preloadedContents, HyrouteProvider } from "../yjs/index.ts";
 
 /** Where a document is stored. */
 export interface Place {
@@ -30,6 +30,8 @@ export function resumeSaving({ runtime, name, secret }: Place, doc: Doc): void {
   for (const one of left) {
     const { place, original } = one;
     if (place.name !== name || (original !== doc && (place.runtime !== runtime || place.secret !== secret))) continue;
+    // Its preloaded content would count as edits in another document, so it goes on saving by itself.
+    if (original !== doc && _preloadedContents(one.doc)) continue;
     if (original !== doc) _applyRemotely(doc, null, encodeStateAsUpdate(one.doc));
     one.end();
   }
@@ -80,8 +82,7 @@ class LeftDocument {
 
   #saveCopy(): void {
     const { runtime, name, secret } = this.place;
-    this.doc = new Doc({ gc: this.original.gc, gcFilter: this.original.gcFilter });
-    applyUpdate(this.doc, encodeStateAsUpdate(this.original));
+    this.doc = _copyDocument(this.original);
     const provider = new HyrouteProvider(runtime, name, this.doc, { store: true, secret });
     provider.awareness.setLocalState(null);
     provider.on("saved", (saved) => saved && this.end());

@@ -23,6 +23,11 @@ export function isolateCallbacks(source: Doc | Awareness): void {
   source.gcFilter = (item) => attempt(() => gcFilter.call(source, item)) ?? false;
 }
 
+/** Each provider isolates the callbacks of its document. */
+export function hasHadProvider(doc: Doc): boolean {
+  return isolated.has(doc);
+}
+
 /** Runs `apply` as a remote transaction. It throws what `apply` throws, and reports the exceptions of observers. */
 export function transactRemotely(doc: Doc, origin: unknown, apply: (transaction: Transaction) => void): void {
   const failures: unknown[] = [];

@@ -1,12 +1,13 @@
 import { type Doc, iterateDeletedStructs, type Transaction } from "yjs";
 import { contentKinds, isItem } from "./library.ts";
+import { hasOwnContents } from "./preloaded.ts";
 
 /**
  * Counts the changes to a document that no other member is known to have, or with storage, that the node is not known
  * to have. It lasts across all memberships of a provider.
  */
 export class Changes {
-  /** The number of the latest change. What the document held at the start counts as one. */
+  /** The number of the latest change. What the document held at the start counts as one, unless it was preloaded. */
   last: number;
   readonly #doc: Doc;
   readonly #origin: unknown;
@@ -16,7 +17,7 @@ export class Changes {
   #announced: number;
 
   constructor(doc: Doc, origin: unknown, changed: (unsynced: number) => void) {
-    this.last = doc.store.clients.size > 0 ? 1 : 0;
+    this.last = hasOwnContents(doc) ? 1 : 0;
     this.#announced = this.last;
     this.#doc = doc;
     this.#origin = origin;

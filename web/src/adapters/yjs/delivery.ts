@@ -2,6 +2,7 @@ import { type Doc, encodeStateAsUpdate } from "yjs";
 import type { Member, Room } from "../../index.ts";
 import type { Changes } from "./changes.ts";
 import { type Channel, Kind } from "./channel.ts";
+import { preloadedContents } from "./preloaded.ts";
 
 /**
  * Finds out when the other members have the local changes, for the duration of one membership. A member must have been
@@ -68,7 +69,7 @@ export class Delivery {
     const isOnlyCopy = missing.length === writers.length;
     // The log keeps what is saved, and younger members load from an older one.
     const needed = this.#changes.unsynced > 0 ? isOnlyCopy || !this.#olderAreAnswered() : isOnlyCopy && this.#confirms;
-    if (missing.length > 0 && needed) {
+    if (missing.length > 0 && needed && !preloadedContents(this.#doc)) {
       this.#channel.send(Kind.update, encodeStateAsUpdate(this.#doc));
       for (const member of missing) this.#answered.set(member.id, member);
     }

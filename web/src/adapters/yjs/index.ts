@@ -15,6 +15,7 @@ import { isolateCallbacks } from "./callbacks.ts";
 import { Changes } from "./changes.ts";
 import { type Handler, Handlers, type ProviderEvents, type ProviderStatus, tellDocument } from "./events.ts";
 import { libraryOf, offUnmergeable, onUnmergeable } from "./library.ts";
+import { preloadDocument, preloadedContents } from "./preloaded.ts";
 import { RemoteStates } from "./remote-states.ts";
 import { changeSecret } from "./secret-change.ts";
 import { Session } from "./session.ts";
@@ -37,9 +38,17 @@ export interface ProviderOptions {
   store?: boolean;
 }
 
+export type { LogPage } from "../log-page.ts";
 /** For hyroute/yjs/react. @internal */
 export { applyRemotely as _applyRemotely } from "./callbacks.ts";
+/** For hyroute/yjs/react. @internal */
+export {
+  copyDocument as _copyDocument,
+  hasOwnContents as _hasOwnContents,
+  preloadedContents as _preloadedContents,
+} from "./preloaded.ts";
 export type { ProviderEvents, ProviderStatus };
+export { preloadDocument };
 
 /**
  * Shares a Yjs document and its awareness with all providers of the same name, through the room `<name>.yjs`. The
@@ -101,6 +110,7 @@ export class HyrouteProvider {
     if (unknown)
       throw badOption("an option", "awareness, connect, directLimit, initialContent, secret or store", unknown);
     if (typeof store !== "boolean") throw badOption("store", "true or false", store);
+    if (!store && preloadedContents(doc)) throw badOption("store", "true for a preloaded document", store);
     if (initialContent !== undefined && (typeof initialContent !== "function" || !store))
       throw badOption("initialContent", "a function, together with store: true", initialContent);
 

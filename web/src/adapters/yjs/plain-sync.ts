@@ -2,6 +2,7 @@ import { type Doc, encodeStateAsUpdate, encodeStateVector } from "yjs";
 import type { Room } from "../../index.ts";
 import { type Channel, Kind, type Packet } from "./channel.ts";
 import type { Peer, Peers } from "./peers.ts";
+import { preloadedContents } from "./preloaded.ts";
 
 const emptyUpdate = Uint8Array.of(0, 0);
 
@@ -83,7 +84,8 @@ export class PlainSync {
     if (!this.#room.self.readOnly) {
       // A member that is still loading must not make another believe that it has everything.
       const reply = this.#hooks.isSynced() ? Kind.answer : Kind.update;
-      this.#channel.send(reply, encodeStateAsUpdate(this.#doc, payload), peer.member);
+      const update = preloadedContents(this.#doc) ? emptyUpdate : encodeStateAsUpdate(this.#doc, payload);
+      this.#channel.send(reply, update, peer.member);
       this.#hooks.answered(peer);
     } else if (isOldest && !broadcast) {
       // Version 0.2.0 would wait forever for the answer of an older member. compat(0.2.0)

@@ -6,6 +6,7 @@ import type { Member, Room, RoomLog, RoomLogItem } from "../../index.ts";
 import { AwaitedEntries } from "./awaited-entries.ts";
 import { isEssential } from "./log-entries.ts";
 import { LogWriter } from "./log-writer.ts";
+import { verifyPreloaded } from "./preloaded.ts";
 import { damaged } from "./snapshot.ts";
 import { StallTimer } from "./stall-timer.ts";
 import type { Unsaved } from "./unsaved.ts";
@@ -205,6 +206,8 @@ export class Storage {
       current ||= item.type === "current";
       if (!current) continue;
       if (this.#hasSkippedSnapshot()) return this.#readAnew();
+      const outdated = verifyPreloaded(this.#unsaved.doc, items, this.#room.name);
+      if (outdated) return this.#fail(outdated);
       this.#readBytes = this.log!.info.entryBytes;
       this.#apply(items.splice(0));
       if (signal.aborted) return;

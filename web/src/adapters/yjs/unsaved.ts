@@ -3,14 +3,9 @@ import { type Deferred, deferred } from "../../base/async.ts";
 import type { RoomLogItem } from "../../index.ts";
 import { transactRemotely } from "./callbacks.ts";
 import type { Changes } from "./changes.ts";
-import {
-  type Contents,
-  contentsOfDocument,
-  contentsOfTransaction,
-  contentsOfUpdate,
-  dependenciesOf,
-} from "./contents.ts";
+import { type Contents, contentsOfTransaction, contentsOfUpdate, dependenciesOf } from "./contents.ts";
 import { applyItem, type Selection } from "./log-entries.ts";
+import { hasOwnContents, ownContents, preloadedContents } from "./preloaded.ts";
 import { type Clocks, RangeSet, raise } from "./ranges.ts";
 
 /** A transaction that the log is not known to have. */
@@ -71,7 +66,9 @@ export class Unsaved {
     this.doc = doc;
     this.#origin = origin;
     this.#changes = changes;
-    if (doc.store.clients.size > 0) this.#push(contentsOfDocument(doc), { own: true, edit: false, optional: false });
+    const preloaded = preloadedContents(doc);
+    if (preloaded) this.#push(preloaded, { own: false, edit: false, optional: true });
+    if (hasOwnContents(doc)) this.#push(ownContents(doc), { own: true, edit: false, optional: false });
     doc.on("update", this.#updated);
   }
 

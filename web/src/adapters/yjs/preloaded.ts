@@ -1,0 +1,99 @@
+// Content that a server has read from a document's log, and put into the page. The log may have been deleted since, so
+// no provider passes that content on before it has found it in the log.
+import { Doc, encodeStateAsUpdate } from "yjs";
+import { HyrouteError } from "../../base/errors.ts";
+import { badOption } from "../../base/options.ts";
+import type { RoomLogItem } from "../../index.ts";
+import { fromBase64, itemsOf, type LogPage } from "../log-page.ts";
+import { hasHadProvider, transactRemotely } from "./callbacks.ts";
+import { type Contents, contentsOfDocument, contentsOfUpdate } from "./contents.ts";
+import { applyUpdate } from "./library.ts";
+import { type Range, RangeSet } from "./ranges.ts";
+
+const unverified = new WeakMap<Doc, Contents>();
+
+/**
+ * Fills a new document with what a server has read from its log, so that a page can show and edit it before `connect`
+ * has resolved. Its provider needs `store`, and ends with the reason `log-lost` if the log no longer has that content
+ * (docs/yjs.md). Throws `bad-option`.
+ */
+export function preloadDocument(doc: Doc, preloaded: LogPage): void {
+  if (typeof doc?.transact !== "function") throw badOption("doc", "a Y.Doc", doc);
+  if (doc.store.clients.size > 0 || hasHadProvider(doc))
+    throw new HyrouteError("bad-option", "preloadDocument needs an empty document that has no provider yet");
+  const items = itemsOf(preloaded);
+  transactRemotely(doc, preloadDocument, () => {
+    for (const { bytes } of items) {
+      try {
+        applyUpdate(doc, fromBase64(bytes ?? ""));
+      } catch (cause) {
+        // Any writer can store such an item, and a provider skips it too.
+        console.warn("hyroute: a preloaded item is no Yjs update", cause);
+      }
+    }
+    // Within the transaction, because an observer may edit the document.
+    if (doc.store.clients.size > 0) unverified.set(doc, contentsOfDocument(doc));
+  });
+}
+
+/** What was preloaded into a document, until a provider has found it in the log. */
+export function preloadedContents(doc: Doc): Contents | undefined {
+  return unverified.get(doc);
+}
+
+/** What a document has besides its `preloadedContents`. */
+export function ownContents(doc: Doc): Contents {
+  const all = contentsOfDocument(doc);
+  const preloaded = unverified.get(doc);
+  if (!preloaded) return all;
+  return {
+    insertions: beyond(all.insertions, preloaded.insertions),
+    deletions: beyond(all.deletions, preloaded.deletions),
+  };
+}
+
+export function hasOwnContents(doc: Doc): boolean {
+  if (!unverified.has(doc)) return doc.store.clients.size > 0;
+  const { insertions, deletions } = ownContents(doc);
+  return insertions.length + deletions.length > 0;
+}
+
+/** A copy in which the same content counts as preloaded. */
+export function copyDocument(original: Doc): Doc {
+  const copy = new Doc({ gc: original.gc, gcFilter: original.gcFilter });
+  applyUpdate(copy, encodeStateAsUpdate(original));
+  const preloaded = unverified.get(original);
+  if (preloaded) unverified.set(copy, preloaded);
+  return copy;
+}
+
+/**
+ * Takes all items of a room's log, and returns an error if they lack any preloaded content. It compares Yjs's IDs,
+ * which outlast edits and compactions. A position would not outlast a compaction that rewrites the log.
+ */
+export function verifyPreloaded(doc: Doc, items: readonly RoomLogItem[], room: string): HyrouteError | undefined {
+  const preloaded = unverified.get(doc);
+  if (!preloaded) return undefined;
+  if (beyond(preloaded.insertions, items.flatMap(insertionsOf)).length > 0) {
+    const text = `the log of the room ${room} no longer has the preloaded content; open it with a new Y.Doc`;
+    return new HyrouteError("refused", text, { reason: "log-lost" });
+  }
+  unverified.delete(doc);
+  return undefined;
+}
+
+function insertionsOf(item: RoomLogItem): Range[] {
+  try {
+    return "value" in item ? contentsOfUpdate(item.value).insertions : [];
+  } catch {
+    return []; // the provider reports the item when it applies it
+  }
+}
+
+/** Each range from its first clock that is not `known`, if it has one. */
+function beyond(ranges: Range[], known: Range[]): Range[] {
+  const set = new RangeSet(known);
+  return ranges
+    .map((range) => ({ ...range, start: set.firstMissing(range.client, range.start) }))
+    .filter(({ start, end }) => start < end);
+}

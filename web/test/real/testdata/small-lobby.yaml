@@ -1,0 +1,3 @@
+api: true
+roomLogs:
+  - {match: lobby, maxBytes: 5KiB, trim: true}
