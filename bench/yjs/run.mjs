@@ -3,7 +3,8 @@
 //   node bench/yjs/run.mjs [--parts document,visits,cpu,opening,start,editors,copies] [--subjects NAMES] ...
 //
 // document  writes a document of --edits edits in a tab, and opens it --opens times
-// visits    a tab opens a document over a long link, on a first and a repeated visit, --visits times each
+// visits    a tab opens a document over a long and a slow link, on a first and a repeated visit, --visits times each.
+//           hyroute has a second page, hyroute-preloaded, with the document in its HTML.
 // cpu       the CPU time of a client in this process for connecting and opening an empty document
 // opening   --members clients in this process open one document, and as many separate ones
 // start     --editors tabs open one document, and type for ten seconds
@@ -28,7 +29,7 @@ import { measureOpening, measureOpeningCpu } from "./opening.mjs";
 import { mean, quantile, report } from "./report.mjs";
 import { startHocuspocus, startHyroute } from "./servers.mjs";
 import { editsPerSecond, measureTyping, warmUpServer } from "./typing.mjs";
-import { linkShape, startVisitor, textLength } from "./visits.mjs";
+import { linkShapes, preloadedPage, startVisitor, textLength } from "./visits.mjs";
 
 /** @typedef {import("./typing.mjs").Second} Second */
 /** @typedef {Awaited<ReturnType<typeof measureTyping>>} Typing */
@@ -79,18 +80,18 @@ const typingFigures = {
   "server CPU, ms per second": (samples) => mean(samples.map(({ serverCpu }) => serverCpu)),
 };
 
-/** @type {<T>(round: number, measure: (subject: string) => Promise<T>) => Promise<Map<string, T>>} */
-async function inTurns(round, measure) {
-  const results = new Map(subjects.map((subject) => [subject, undefined]));
-  for (const subject of round % 2 ? subjects.toReversed() : subjects) results.set(subject, await measure(subject));
+/** @type {<T>(round: number, measure: (subject: string) => Promise<T>, names?: string[]) => Promise<Map<string, T>>} */
+async function inTurns(round, measure, names = subjects) {
+  const results = new Map(names.map((subject) => [subject, undefined]));
+  for (const subject of round % 2 ? names.toReversed() : names) results.set(subject, await measure(subject));
   return results;
 }
 
-/** @type {<T>(measure: (subject: string) => Promise<T>, times?: number) => Promise<Map<string, T[]>>} */
-async function inRuns(measure, times = runs) {
-  const results = new Map(subjects.map((subject) => [subject, []]));
+/** @type {<T>(measure: (name: string) => Promise<T>, times?: number, names?: string[]) => Promise<Map<string, T[]>>} */
+async function inRuns(measure, times = runs, names = subjects) {
+  const results = new Map(names.map((subject) => [subject, []]));
   for (let run = 0; run < times; run++) {
-    for (const [subject, result] of await inTurns(run, measure)) results.get(subject).push(result);
+    for (const [subject, result] of await inTurns(run, measure, names)) results.get(subject).push(result);
   }
   return results;
 }
@@ -152,22 +153,27 @@ async function compareVisits() {
   assert.ok(!subjects.includes("hyroute-relay"), "the part visits has no page for hyroute-relay");
   const authors = await inThisProcess(dist, folder);
   const visitor = await startVisitor(dist, mkdtempSync(join(folder, "profile-")));
-  const measure = (subject) => visitor.measure(authors, subject, servers[subject].url);
+  const pages = subjects.includes("hyroute") ? [...subjects, preloadedPage] : subjects;
+  const measureOn = (link) => (page) => visitor.measure(authors, page, (servers[page] ?? hyroute).url, link);
   try {
-    await inTurns(0, measure); // lets the browser finish its own start
-    const results = await inRuns(measure, visits);
-    const link = `${linkShape.roundTrip} ms and ${linkShape.megabits} Mbit/s`;
-    console.log(`A tab opens a document of ${textLength} letters with one other member, at ${link}`);
-    for (const kind of ["repeated", "first"]) {
-      const at = (moment) => (samples) => median(samples.map((sample) => sample[kind][moment]));
-      report(results, {
-        [`${kind} visit: the script runs, median ms`]: at("script"),
-        [`${kind} visit: the text is shown`]: at("shown"),
-        [`${kind} visit: synced`]: at("synced"),
-      });
-    }
+    await inTurns(0, measureOn(linkShapes[0])); // lets the browser finish its own start
+    for (const link of linkShapes) reportVisits(link, await inRuns(measureOn(link), visits, pages));
   } finally {
     await visitor.close();
+  }
+}
+
+/** @param {{ roundTrip: number, megabits: number }} link @param {Map<string, import("./visits.mjs").Visits[]>} results */
+function reportVisits({ roundTrip, megabits }, results) {
+  const link = `${roundTrip} ms and ${megabits} Mbit/s`;
+  console.log(`A tab opens a document of ${textLength} letters with one other member, at ${link}`);
+  for (const kind of ["repeated", "first"]) {
+    const at = (moment) => (samples) => median(samples.map((sample) => sample[kind][moment]));
+    report(results, {
+      [`${kind} visit: the script runs, median ms`]: at("script"),
+      [`${kind} visit: the text is shown`]: at("shown"),
+      [`${kind} visit: synced`]: at("synced"),
+    });
   }
 }
 

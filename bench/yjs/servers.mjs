@@ -40,7 +40,7 @@ export async function startHocuspocus(folder) {
 /** @type {(folder: string) => Promise<Server & { logBytes(): Promise<number> }>} */
 export async function startHyroute(folder) {
   const [port, metrics] = [await freePort(), await freeAddress()];
-  const flags = ["--no-web", "--data", folder, "--listen", `127.0.0.1:${port}`, "--metrics", metrics];
+  const flags = ["--no-web", "--api", "--data", folder, "--listen", `127.0.0.1:${port}`, "--metrics", metrics];
   const server = await start(new Node(flags), folder, `ws://localhost:${port}/ws`);
   async function logBytes() {
     const text = await (await fetch(`http://${metrics}/metrics`)).text();

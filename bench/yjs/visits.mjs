@@ -1,9 +1,10 @@
 // Visits a page that shows a stored document, over a long link: first with empty caches, and then once more.
+import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { brotliCompressSync } from "node:zlib";
+import { brotliCompressSync, constants } from "node:zlib";
 import { browserWithProfile } from "../../web/test/real/chromium.mjs";
 import { serve } from "../../web/test/real/serve.mjs";
 import { DistantLink } from "./distant.mjs";
@@ -12,18 +13,23 @@ import { bundle } from "./editors.mjs";
 /** @typedef {{ script: number, shown: number, synced: number }} Visit in milliseconds since the navigation */
 /** @typedef {{ first: Visit, repeated: Visit }} Visits */
 
-export const linkShape = { roundTrip: 100, megabits: 10 };
+export const linkShapes = [
+  { roundTrip: 100, megabits: 10 },
+  { roundTrip: 150, megabits: 1.6 },
+];
+/** The page that has the document in its HTML. */
+export const preloadedPage = "hyroute-preloaded";
 const text = Array.from({ length: 1800 }, (_, i) => `word${i * 7919}`).join(" ");
 export const textLength = text.length;
 // For a tab's process to start, and for the last visitor's departure to reach the server.
 const rest = 500;
 const visitLimit = 30_000;
 
-// hyroute's page follows "Starting faster" in docs/install.md.
+// hyroute's pages follow "Starting faster" in docs/install.md.
 const preload = '<link rel="preload" href="/hyroute.wasm" as="fetch" type="application/wasm" crossorigin>';
-const hints = { hocuspocus: "", hyroute: preload };
+const hints = { hocuspocus: "", hyroute: preload, [preloadedPage]: "" };
 
-/** Serves both pages alike: the HTML is not cached, and all else is cached and in brotli. @param {string} dist */
+/** Serves all pages alike: the HTML is not cached, and all else is cached and in brotli. @param {string} dist */
 async function servePages(dist) {
   const headers = { "content-encoding": "br", "cache-control": "max-age=3600, immutable" };
   const module = readFileSync(join(dist, "hyroute.wasm.br"));
@@ -36,7 +42,23 @@ async function servePages(dist) {
     const html = `<link rel="icon" href="data:,"><script type="module" src="/${subject}.js"></script>${hint}`;
     files[`/${subject}`] = { type: "text/html", body: `<!doctype html>${html}` };
   }
-  return serve(files);
+  const template = files[`/${preloadedPage}`].body;
+  /** @param {object} log an answer of the HTTP API */
+  function preloadLog(log) {
+    const html = `${template}<script type="application/json" id="log">${JSON.stringify(log)}</script>`;
+    // The quality at which servers compress a page that they make for each request.
+    const body = brotliCompressSync(html, { params: { [constants.BROTLI_PARAM_QUALITY]: 4 } });
+    files[`/${preloadedPage}`] = { type: "text/html", body, headers: { "content-encoding": "br" } };
+  }
+  return { ...(await serve(files)), preloadLog };
+}
+
+/** Waits until the document is stored. @param {string} server @param {string} name */
+async function readLog(server, name) {
+  const response = await fetch(`http://${new URL(server).host}/api/v1/logs/${name}.yjs?wait=${visitLimit}`);
+  const log = await response.json();
+  assert.ok(log.items?.length > 0 && !log.more, "the document must be one page of its log");
+  return log;
 }
 
 /** @param {import("playwright-core").BrowserContext} browser @param {string} url @returns {Promise<Visit>} */
@@ -63,13 +85,14 @@ export async function startVisitor(dist, profile) {
     /**
      * Both visits to a new document, whose author stays in it, beside the server.
      * @param {import("./editors.mjs").Editors} authors @param {string} subject @param {string} server its URL
-     * @returns {Promise<Visits>}
+     * @param {{ roundTrip: number, megabits: number }} linkShape @returns {Promise<Visits>}
      */
-    async measure(authors, subject, server) {
+    async measure(authors, subject, server, linkShape) {
       const name = randomUUID();
       const author = await authors.create();
-      await author.call("open", { subject, url: server, name });
+      await author.call("open", { subject: subject === preloadedPage ? "hyroute" : subject, url: server, name });
       await author.call("paste", text);
+      if (subject === preloadedPage) site.preloadLog(await readLog(server, name));
       const link = new DistantLink(linkShape);
       try {
         // The new port makes a new origin, for which the browser has nothing cached or stored.
