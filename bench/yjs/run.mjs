@@ -163,7 +163,10 @@ async function compareVisits() {
   }
 }
 
-/** @param {{ roundTrip: number, megabits: number }} link @param {Map<string, import("./visits.mjs").Visits[]>} results */
+/**
+ * @param {{ roundTrip: number, megabits: number }} link
+ * @param {Map<string, import("./visits.mjs").Visits[]>} results
+ */
 function reportVisits({ roundTrip, megabits }, results) {
   const link = `${roundTrip} ms and ${megabits} Mbit/s`;
   console.log(`A tab opens a document of ${textLength} letters with one other member, at ${link}`);

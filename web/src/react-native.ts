@@ -12,6 +12,11 @@ export function isSupported(): boolean {
 /** Nothing is ever stored here. */
 export async function clearStorage(): Promise<void> {}
 
+/** For hyroute/react, which skips a preloaded entry that it cannot decode. @internal */
+export function _decodeCbor(): never {
+  throw new HyrouteError("unsupported-payload", "React Native has no TextDecoder, which CBOR needs");
+}
+
 async function unsupported(): Promise<never> {
   throw new HyrouteError("no-webassembly", "hyroute needs WebAssembly, and does not run in React Native");
 }

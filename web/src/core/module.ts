@@ -61,7 +61,7 @@ export function checkAllowed(source: ModuleSource | undefined): void {
     new WebAssembly.Module(Uint8Array.of(0, 0x61, 0x73, 0x6d, 1, 0, 0, 0));
   } catch (cause) {
     const text = isWorkerd()
-      ? 'a Cloudflare worker cannot compile WebAssembly: import connect from "hyroute/cloudflare", which has the module built in'
+      ? 'a Cloudflare worker cannot compile WebAssembly: import connect from "hyroute/cloudflare" instead'
       : "the Content-Security-Policy of this page forbids WebAssembly: add 'wasm-unsafe-eval' to its script-src";
     throw new HyrouteError("wasm-unsafe-eval", text, { cause });
   }

@@ -118,7 +118,7 @@ function renderHook(useHook) {
   return result;
 }
 
-test("content is shown and edited before the module arrives, through an erasure, a trim and a compaction", async (t) => {
+test("content is edited before the module arrives, through an erasure, a trim and a compaction", async (t) => {
   const [trimmed, later] = ["t".repeat(3000), "l".repeat(3000)];
   const ids = await store("secret plan", [trimmed, "kept", "erased"]);
   const { page, rendered, release, shows } = await visit(t);

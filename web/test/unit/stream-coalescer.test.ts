@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { type TestContext, test } from "node:test";
+import { test } from "node:test";
+import { after } from "../../src/base/clock.ts";
 import { Coalescer } from "../../src/layers/streams/coalescer.ts";
 import { maxBody } from "../../src/layers/streams/packet.ts";
 import { openSource } from "../../src/layers/streams/source.ts";
@@ -7,15 +8,14 @@ import { openSource } from "../../src/layers/streams/source.ts";
 const never = new Promise(() => {});
 
 /** Only the source moves the clock. */
-function coalesce(t: TestContext, source: (clock: { now: number }) => AsyncIterable<Uint8Array>): Coalescer {
+function coalesce(source: (clock: { now: number }) => AsyncIterable<Uint8Array>): Coalescer {
   const clock = { now: 0 };
-  t.mock.method(performance, "now", () => clock.now);
-  return new Coalescer(openSource(source(clock)));
+  return new Coalescer(openSource(source(clock)), { now: () => clock.now, after });
 }
 
-test("small chunks fill packets, also from a source that reuses its memory", async (t) => {
+test("small chunks fill packets, also from a source that reuses its memory", async () => {
   const chunks = Array.from({ length: 20 }, (_, i) => Buffer.alloc(maxBody / 8, i));
-  const reader = coalesce(t, async function* () {
+  const reader = coalesce(async function* () {
     const memory = Buffer.alloc(maxBody / 8);
     for (const chunk of chunks) yield memory.fill(chunk);
   });
@@ -27,7 +27,7 @@ test("small chunks fill packets, also from a source that reuses its memory", asy
 test("a large chunk, and one of a slow source, wait for no timer", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const [large, small] = [new Uint8Array(maxBody), new Uint8Array(1)];
-  const reader = coalesce(t, async function* (clock) {
+  const reader = coalesce(async function* (clock) {
     yield large;
     clock.now += 5;
     yield small;
@@ -37,16 +37,16 @@ test("a large chunk, and one of a slow source, wait for no timer", async (t) => 
   assert.equal((await reader.read()).value, small);
 });
 
-test("a burst leaves when the source pauses", async (t) => {
-  const reader = coalesce(t, async function* () {
+test("a burst leaves when the source pauses", async () => {
+  const reader = coalesce(async function* () {
     yield* [Uint8Array.of(1), Uint8Array.of(2)];
     await never;
   });
   assert.deepEqual((await reader.read()).value, Uint8Array.of(1, 2));
 });
 
-test("a failure comes after the chunks before it", async (t) => {
-  const reader = coalesce(t, async function* () {
+test("a failure comes after the chunks before it", async () => {
+  const reader = coalesce(async function* () {
     yield Uint8Array.of(1);
     throw new Error("broken");
   });

@@ -1,10 +1,12 @@
 import { concat } from "../../base/bytes.ts";
+import type { Port } from "../port.ts";
 import { maxBody } from "./packet.ts";
 import { bytesOf, type Source } from "./source.ts";
 
-// In milliseconds: how long a chunk may wait for further ones. A source that takes longer for a chunk is not waited for.
+// How many milliseconds a chunk may wait for more. A source that takes longer for a chunk is not waited for.
 const maxWait = 2;
 
+type Clock = Pick<Port, "now" | "after">;
 type Read = ReturnType<Source["read"]>;
 
 /**
@@ -13,21 +15,23 @@ type Read = ReturnType<Source["read"]>;
  */
 export class Coalescer {
   readonly #source: Pick<Source, "read">;
+  readonly #clock: Clock;
   // The read that did not become part of the last result.
   #ahead: Read | undefined;
 
-  constructor(source: Pick<Source, "read">) {
+  constructor(source: Pick<Source, "read">, clock: Clock) {
     this.#source = source;
+    this.#clock = clock;
   }
 
   async read(): Read {
-    const deadline = performance.now() + maxWait;
+    const deadline = this.#clock.now() + maxWait;
     const result = await (this.#ahead ?? this.#source.read());
     this.#ahead = undefined;
     const bytes = result.done ? undefined : bytesOf(result.value);
     // In a hidden tab, a timer can take a second or more.
     if (!bytes || bytes.length >= maxBody / 2 || globalThis.document?.hidden) return result;
-    return performance.now() < deadline ? { value: await this.#join(bytes, deadline) } : result;
+    return this.#clock.now() < deadline ? { value: await this.#join(bytes, deadline) } : result;
   }
 
   async #join(first: Uint8Array, deadline: number): Promise<Uint8Array> {
@@ -35,7 +39,7 @@ export class Coalescer {
     const chunks = [new Uint8Array(first)];
     let size = first.length;
     let stopWaiting: () => void;
-    const timer = setTimeout(() => stopWaiting(), maxWait);
+    const cancelTimer = this.#clock.after(maxWait, () => stopWaiting());
     do {
       // The next `read` reports the end, a failure, or a chunk that is not bytes.
       const next = await new Promise<Awaited<Read> | undefined>((resolve) => {
@@ -48,8 +52,8 @@ export class Coalescer {
       this.#ahead = undefined;
       chunks.push(new Uint8Array(bytes));
       size += bytes.length;
-    } while (performance.now() < deadline);
-    clearTimeout(timer);
+    } while (this.#clock.now() < deadline);
+    cancelTimer();
     return concat(chunks);
   }
 }

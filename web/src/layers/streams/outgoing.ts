@@ -19,6 +19,7 @@ const maxOfferPause = 2000;
 /** The sending end: once the stream is accepted, it reads the source as far as the receiver's credit reaches. */
 export class Outgoing {
   readonly result = deferred<StreamSent>();
+  readonly #port: Port;
   readonly #link: Link;
   readonly #source: Source;
   readonly #queued: Limiter;
@@ -34,7 +35,8 @@ export class Outgoing {
   #sent = 0;
   #arrived = 0;
 
-  constructor(link: Link, source: Source, queued: Limiter) {
+  constructor(port: Port, link: Link, source: Source, queued: Limiter) {
+    this.#port = port;
     this.#link = link;
     this.#source = source;
     this.#queued = queued;
@@ -47,7 +49,7 @@ export class Outgoing {
   }
 
   /** Waits for the stream's turn, and offers it until the receiver has room. */
-  async offer(port: Port, turns: Limiter, body: Uint8Array): Promise<void> {
+  async offer(turns: Limiter, body: Uint8Array): Promise<void> {
     const link = this.#link;
     void link.released.then(await turns.acquire(link.route.remote));
     for (let pause = firstOfferPause; !link.ended; pause = Math.min(2 * pause, maxOfferPause)) {
@@ -56,7 +58,7 @@ export class Outgoing {
       if (link.known) await link.ask(Kind.offer, body, free);
       free();
       if (link.known) return link.keepAlive();
-      await sleep(port, pause, link.released);
+      await sleep(this.#port, pause, link.released);
     }
   }
 
@@ -116,7 +118,7 @@ export class Outgoing {
 
   async #copy(): Promise<void> {
     const link = this.#link;
-    const source = new Coalescer(this.#sent > 0 ? skipTo(this.#sent, this.#source) : this.#source);
+    const source = new Coalescer(this.#sent > 0 ? skipTo(this.#sent, this.#source) : this.#source, this.#port);
     const { size } = link.route.offer;
     while (!link.ended) {
       const { done, value } = await source.read();

@@ -66,10 +66,10 @@ export class StreamService implements Layer {
       );
     const id = crypto.getRandomValues(new BigUint64Array(1))[0]!;
     const link = this.#open(this.#outgoing, id, { id, local, remote, offer, receiving: false });
-    const outgoing = new Outgoing(link, source, this.#queued);
+    const outgoing = new Outgoing(this.#port, link, source, this.#queued);
     link.onUnreachable = (cause) => this.#failWaiting(link.route, cause);
     link.observe(options);
-    void outgoing.offer(this.#port, this.#turns, body);
+    void outgoing.offer(this.#turns, body);
     return outgoing.result.promise;
   }
 
