@@ -1,3 +1,4 @@
+import { isPublishAddress, nameOf } from "../base/address.ts";
 import { HyrouteError, type Warning } from "../base/errors.ts";
 import { probeId } from "../core/call.ts";
 import type { Home } from "../core/home.ts";
@@ -63,16 +64,4 @@ export class AddressAdvice {
     // The core may be in the middle of a step, during which no application code may run.
     queueMicrotask(() => this.#warn({ code, text: `${address} is ${text}` }));
   }
-}
-
-function nameOf(address: string): string {
-  return address.split("/", 4).join("/");
-}
-
-/** Whether a canonical address has the class Publish of runtime/address. */
-function isPublishAddress(address: string): boolean {
-  if (/^(?:domain|domain-idp|global):|^[^/]+\/\/(?:msg-node|registry)\./.test(address)) return false;
-  const path = address.slice(nameOf(address).length);
-  if (address.startsWith("runtime:")) return /^\/registry\/changes$|\/status$/.test(path);
-  return /^\/(?:status|changes|registration|children(?:\/.*)?)$/.test(path);
 }

@@ -87,3 +87,16 @@ function fault(text: string): string | undefined {
   if (/^(?:hyperty-)?runtime$/i.test(text.slice(0, colon)) && path.length < 2) return "a runtime needs an id after the host";
   return undefined;
 }
+
+/** An address without the path below its name. */
+export function nameOf(address: string): string {
+  return address.split("/", 4).join("/");
+}
+
+/** Whether a canonical address has the class Publish of runtime/address. */
+export function isPublishAddress(address: string): boolean {
+  if (/^(?:domain|domain-idp|global):|^[^/]+\/\/(?:msg-node|registry)\./.test(address)) return false;
+  const path = address.slice(nameOf(address).length);
+  if (address.startsWith("runtime:")) return /^\/registry\/changes$|\/status$/.test(path);
+  return /^\/(?:status|changes|registration|children(?:\/.*)?)$/.test(path);
+}

@@ -1,11 +1,11 @@
 import type { Client } from "../api/client.ts";
+import { isPublishAddress, nameOf } from "../base/address.ts";
 import type { SqlStore } from "./sql-store.ts";
 
 const firstCheck = 2000;
 const longestCheck = 15 * 60_000;
 // Each pause is a part of the outage so far.
 const checksPerOutage = 4;
-const publishPath = /^\/(?:(?:changes|registration|status)$|children(?:\/|$))/;
 
 /** The record `listening`. It exists while the object is listening. */
 interface Stored {
@@ -90,8 +90,6 @@ export class Listening {
 
 /** Whether the application listens at a publish address, or under another name than the object's. */
 export function listensElsewhere({ endpoints, own, options }: Client): boolean {
-  return endpoints.list().some(({ address }) => {
-    if (`${address}/`.startsWith(`${own.address}/`)) return publishPath.test(address.slice(own.address.length));
-    return !address.startsWith(options.home.url);
-  });
+  const ownNames = [own.address, options.home.url];
+  return endpoints.list().some(({ address }) => isPublishAddress(address) || !ownNames.includes(nameOf(address)));
 }
