@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { brotliCompressSync, constants } from "node:zlib";
 
-const scriptBudget = 116_000;
+const scriptBudget = 119_000;
 const moduleBudget = 632_000;
 
 const options = { baseline: { type: "boolean" } };

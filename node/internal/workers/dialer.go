@@ -112,6 +112,7 @@ func (d *Dialer) Handler(next http.Handler) http.Handler {
 		c, signature := parseCredential(header)
 		d.mu.RLock()
 		worker := d.workers.Find(c.name)
+		p := d.pools[worker]
 		node := d.node
 		d.mu.RUnlock()
 		switch {
@@ -119,6 +120,9 @@ func (d *Dialer) Handler(next http.Handler) http.Handler {
 			http.Error(w, "the name matches nothing in the node's workers section", http.StatusNotFound)
 		case !c.verify(purposeWake, worker.Secret, signature):
 			http.Error(w, "the secret differs from the node's, or a clock is over 5 minutes off", http.StatusForbidden)
+		case r.Header.Get(onlyListenerHeader) == "true":
+			p.remind(c.name)
+			w.WriteHeader(http.StatusAccepted)
 		default:
 			node.Wake(c.name)
 			w.WriteHeader(http.StatusAccepted)

@@ -38,7 +38,7 @@ func TestRedialsLeaveRoomForSenders(t *testing.T) {
 		dialled <- r.Header.Get(onlyListenerHeader)
 		<-r.Context().Done()
 	})
-	p := newPool(w, "localhost", nil, newListeners(nil), slog.New(slog.DiscardHandler))
+	p := newPool(w, "localhost", onlyNode{}, newListeners(nil), slog.New(slog.DiscardHandler))
 	defer p.close()
 	for i := range 500 {
 		p.redial(fmt.Sprint("chat-", i))
@@ -60,7 +60,7 @@ func TestAnObjectThatNoLongerListensIsForgotten(t *testing.T) {
 	})
 	l := newListeners(nil)
 	l.set("chat-1", true)
-	p := newPool(w, "localhost", nil, l, slog.New(slog.DiscardHandler))
+	p := newPool(w, "localhost", onlyNode{}, l, slog.New(slog.DiscardHandler))
 	p.redial("chat-1")
 	p.tasks.Wait()
 	if len(l.list()) > 0 || p.has("chat-1") {
@@ -68,8 +68,8 @@ func TestAnObjectThatNoLongerListensIsForgotten(t *testing.T) {
 	}
 }
 
-func TestAnIdleListenerKeepsItsPlace(t *testing.T) {
-	objects, nodes := make(chan *websocket.Conn, 2), make(chan *websocket.Conn, 2)
+func TestAListenerKeepsItsPlaceAndStarvesNobody(t *testing.T) {
+	objects, nodes := make(chan *websocket.Conn, 3), make(chan *websocket.Conn, 3)
 	w := serveWorker(t, acceptWith(secret, objects, nil))
 	w.MaxObjects = 1
 	p := newPool(w, "localhost", onlyNode{acceptWith("", nodes, nil)}, newListeners(nil), slog.New(slog.DiscardHandler))
@@ -83,9 +83,26 @@ func TestAnIdleListenerKeepsItsPlace(t *testing.T) {
 			t.Fatalf("the node got %q and %v", data, err)
 		}
 		p.objects["chat-1"].activity.at.Store(0)
-		p.wake("chat-2")
-		if p.has("chat-1") != (says == saysListening) {
-			t.Fatalf("after %q, its being connected is %t", says, p.has("chat-1"))
+		p.wake("chat-" + says)
+		if p.has("chat-1") != (says == saysListening) || !p.has("chat-"+says) {
+			t.Fatalf("after %q, connected are the first: %t, and a new one: %t", says, p.has("chat-1"), p.has("chat-"+says))
 		}
+	}
+}
+
+// cutOffNode leaves all objects to other nodes.
+type cutOffNode struct{ onlyNode }
+
+func (cutOffNode) Dials(string) bool { return false }
+
+func TestACutOffNodeLeavesItsListenersAlone(t *testing.T) {
+	w := serveWorker(t, http.NotFound)
+	l := newListeners(nil)
+	l.set("chat-1", true)
+	p := newPool(w, "localhost", cutOffNode{}, l, slog.New(slog.DiscardHandler))
+	p.redial("chat-1")
+	p.tasks.Wait()
+	if len(l.list()) != 1 || p.listening != 0 {
+		t.Errorf("%v are listed, and %d counted", l.list(), p.listening)
 	}
 }

@@ -73,6 +73,9 @@ func (o *object) maintain(ctx context.Context) {
 			o.sleepUnlessWoken(ctx, min(time.Since(outageStart)/pausesPerOutage, maxListenerRetry))
 		}
 		pause = min(2*pause, maxRetry)
+		if !o.isWanted() && !o.pool.node.Dials(o.name) { // a dial would take the socket from another node
+			o.pool.dropUnless(o, func() bool { return o.isWanted() || !o.listening.Load() })
+		}
 	}
 }
 

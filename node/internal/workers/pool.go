@@ -15,7 +15,10 @@ import (
 
 const warningInterval = 10 * time.Second
 
-var errFull = errors.New("too many objects are in use (maxObjects)")
+var (
+	errFull             = errors.New("too many objects are in use (maxObjects)")
+	errTooManyListeners = errors.New("too many objects subscribe, consume or are in rooms (maxObjects)")
+)
 
 // A pool keeps the connections to the objects of one worker.
 type pool struct {
@@ -28,9 +31,10 @@ type pool struct {
 	limits    dialLimits
 	tasks     sync.WaitGroup
 
-	mu      sync.Mutex
-	closed  bool
-	objects map[string]*object
+	mu        sync.Mutex
+	closed    bool
+	listening int // how many of the objects are kept connected as listeners
+	objects   map[string]*object
 }
 
 func newPool(w destinations.Worker, domain string, node Node, listeners *listeners, logger *slog.Logger) *pool {
@@ -49,31 +53,52 @@ func (p *pool) wake(name string) {
 		o.woken.raise()
 		return
 	}
+	if len(p.objects)-p.listening >= p.limit() {
+		dropped := p.dropIdle()
+		if !dropped {
+			p.warn(name, errFull)
+			return
+		}
+	}
 	o := &object{name: name}
 	o.wanted.touch()
-	p.add(o)
+	p.start(o)
+}
+
+// remind handles a listener's own request for a dial, which also shows that its worker is up.
+func (p *pool) remind(name string) {
+	switch {
+	case p.node.Dials(name):
+		p.redial(name)
+	case p.listeners.durable(): // the node that dials it reads the same store
+		p.listeners.set(name, true)
+	default:
+		p.node.Wake(name)
+	}
 }
 
 // redial connects an object that is listed as a listener.
 func (p *pool) redial(name string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.objects[name] == nil && !p.closed {
-		o := &object{name: name}
-		o.listening.Store(true)
-		p.add(o)
+	switch o := p.objects[name]; {
+	case o != nil:
+		o.woken.raise()
+	case p.closed:
+	case p.listening >= p.limit():
+		p.warn(name, errTooManyListeners)
+	default:
+		o = &object{name: name}
+		p.count(o, true)
+		p.start(o)
 	}
 }
 
-// add starts to dial an object, unless the pool is full. mu is held.
-func (p *pool) add(o *object) {
-	if len(p.objects) >= cmp.Or(p.config.MaxObjects, defaultMaxObjects) {
-		dropped := p.dropIdle()
-		if !dropped {
-			p.warn(o.name, errFull)
-			return
-		}
-	}
+// limit applies to the listeners and to the other objects separately, because listeners never make room.
+func (p *pool) limit() int { return cmp.Or(p.config.MaxObjects, defaultMaxObjects) }
+
+// start begins to dial an object. mu is held.
+func (p *pool) start(o *object) {
 	ctx, stop := context.WithCancel(context.Background())
 	o.pool = p
 	o.stop = stop
@@ -92,8 +117,25 @@ func (p *pool) has(name string) bool {
 func (p *pool) setListening(o *object, listening bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	o.listening.Store(listening)
-	p.listeners.set(o.name, listening)
+	switch {
+	case p.objects[o.name] != o:
+	case listening && !o.listening.Load() && p.listening >= p.limit(): // its alarm asks again once it is disconnected
+		p.warn(o.name, errTooManyListeners)
+	default:
+		p.count(o, listening)
+		p.listeners.set(o.name, listening)
+	}
+}
+
+// count changes whether an object has one of the listeners' places. mu is held.
+func (p *pool) count(o *object, listening bool) {
+	was := o.listening.Swap(listening)
+	if was {
+		p.listening--
+	}
+	if listening {
+		p.listening++
+	}
 }
 
 func (p *pool) relist() {
@@ -125,6 +167,7 @@ func (p *pool) dropIdle() bool {
 // drop disconnects an object and removes it from the pool. mu is held.
 func (p *pool) drop(o *object) {
 	o.stop()
+	p.count(o, false)
 	if p.objects[o.name] == o {
 		delete(p.objects, o.name)
 	}

@@ -87,7 +87,7 @@ func TestDialsAreBounded(t *testing.T) {
 		<-r.Context().Done()
 	})
 	w.MaxObjects = 2 * maxParallelDials
-	p := newPool(w, "localhost", nil, newListeners(nil), slog.New(slog.DiscardHandler))
+	p := newPool(w, "localhost", onlyNode{}, newListeners(nil), slog.New(slog.DiscardHandler))
 	defer p.close()
 	for i := range 1000 {
 		p.wake(fmt.Sprint("chat-", i))

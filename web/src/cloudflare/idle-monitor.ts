@@ -77,6 +77,7 @@ export class IdleMonitor {
     if (client.ended) return;
     const listens = this.#resources.receiving || listensElsewhere(client);
     if (listens || !this.#resources.starting) this.#listening.set(listens);
+    if (listens && !this.#resources.starting && client.port.node().connected) this.#listening.working();
   }
 
   // The platform evicts an instance that has no events, even if it has a timer.

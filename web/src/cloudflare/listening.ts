@@ -13,6 +13,8 @@ interface Stored {
   checkAt?: number | undefined;
   /** When its socket last ended. */
   lostAt?: number | undefined;
+  /** Since when it has not been both started and logged in. A dial alone may lead to the next failure. */
+  downSince?: number | undefined;
 }
 
 export interface ListeningHooks {
@@ -52,22 +54,28 @@ export class Listening {
 
   set(active: boolean): void {
     if (active === this.active) return;
-    if (active) this.#schedule(this.#hooks.connected() ? undefined : Date.now());
+    if (active) this.#schedule({});
     else this.#store.write(new Map([["listening", undefined]]));
     this.#hooks.tellNode(active);
   }
 
   dialled(): void {
-    if (this.active) this.#schedule(this.lostAt);
+    if (this.active) this.#schedule(this.#stored);
   }
 
   socketEnded(): void {
-    if (this.active && !this.#hooks.connected()) this.#schedule(Date.now());
+    if (this.active && !this.#hooks.connected()) this.#schedule({ ...this.#stored, lostAt: Date.now() });
+  }
+
+  /** The runtime has started, and the node has accepted it. */
+  working(): void {
+    const stored = this.#stored;
+    if (stored?.downSince) this.#store.putJson("listening", { ...stored, downSince: undefined });
   }
 
   /** Asks also while the socket is open, because a node can vanish without closing it. */
   async check(): Promise<void> {
-    this.#schedule(this.lostAt);
+    this.#schedule(this.#stored);
     await this.#hooks.requestDial().catch(() => undefined); // the next check tries again
   }
 
@@ -75,10 +83,11 @@ export class Listening {
     return this.#store.getJson("listening");
   }
 
-  #schedule(lostAt: number | undefined): void {
-    const delay = this.#delay(Date.now() - (lostAt ?? 0));
+  #schedule({ lostAt, downSince }: Stored = {}): void {
+    if (!this.#hooks.connected()) downSince ??= Date.now();
+    const delay = this.#delay(Date.now() - (downSince ?? 0));
     const checkAt = delay && Math.ceil(Date.now() + delay);
-    this.#store.putJson("listening", { checkAt, lostAt } satisfies Stored);
+    this.#store.putJson("listening", { checkAt, lostAt, downSince } satisfies Stored);
     if (checkAt) this.#hooks.rescheduled();
   }
 

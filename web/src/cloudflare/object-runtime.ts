@@ -59,7 +59,7 @@ export class ObjectRuntime {
     this.store = new SqlStore(ctx.storage, (cause) => ctx.abort(storeError("write to", cause).message));
     const requestDial = (): Promise<void> => this.rendezvous.requestDial();
     this.listening = new Listening(this.store, {
-      requestDial,
+      requestDial: () => this.rendezvous.requestDial(true),
       connected: () => this.link.connected,
       durable: () => !!this.rendezvous.durable,
       tellNode: (listening) => {

@@ -82,10 +82,10 @@ export class Rendezvous {
     if (name && !this.dialled) console.warn(`hyroute: ${name} starts offline, with the domain ${domain}: ${problem}`);
   }
 
-  /** Tries each node once. */
-  async requestDial(): Promise<void> {
+  /** Tries each node once. With `ifListening`, the dial does not create the object anew after `destroy`. */
+  async requestDial(ifListening = false): Promise<void> {
     try {
-      await this.#askNodes();
+      await this.#askNodes(ifListening);
       this.#accepted = true;
       this.refusal = undefined;
     } catch (error) {
@@ -121,14 +121,14 @@ export class Rendezvous {
       .map((url) => nodeUrl(url));
   }
 
-  async #askNodes(): Promise<void> {
+  async #askNodes(ifListening: boolean): Promise<void> {
     const authorization = await wakeHeader(this.name, setting(this.#env, "HYROUTE_SECRET"));
     const failures: string[] = [];
     let cause: unknown;
     for (const { href } of this.#urls) {
       const url = href.replace("ws", "http");
       try {
-        return await post(url, authorization);
+        return await post(url, { authorization, "Hyroute-If-Listening": String(ifListening) });
       } catch (error) {
         cause = error;
         failures.push(`${displayUrl(url)}: ${messageOf(error)}`);
@@ -146,12 +146,12 @@ function flag(request: Request, header: string): boolean | undefined {
 
 class Refusal extends Error {}
 
-async function post(url: string, authorization: string): Promise<void> {
+async function post(url: string, headers: Record<string, string>): Promise<void> {
   // The timer of AbortSignal.timeout cannot be cancelled, and would delay hibernation.
   const late = new AbortController();
   const timer = setTimeout(() => late.abort(), dialTimeout);
   try {
-    const init = { method: "POST", headers: { authorization }, redirect: "manual", signal: late.signal } as const;
+    const init = { method: "POST", headers, redirect: "manual", signal: late.signal } as const;
     const response = await fetch(url, init);
     const text = await response.text();
     const Failure = response.status === 403 || response.status === 404 ? Refusal : Error;

@@ -30,7 +30,9 @@ const outdated = new WeakSet<LogPage>();
 /** A new name gets a new document, or the two would be merged. It is state, because React may discard a memo. */
 export function useDocument(name: OwnDocument["name"], options: DocumentOptions): ShownDocument {
   const [kept, keep] = useState(() => makeDocument(name, options));
-  const own = kept.name === name ? kept : makeDocument(name, options);
+  // A page that stays while the name changes is the previous document's.
+  const preloaded = kept.name && options.preloaded === kept.page ? undefined : options.preloaded;
+  const own = kept.name === name ? kept : makeDocument(name, { ...options, preloaded });
   if (own !== kept) keep(own);
 
   const watch = (provider: HyrouteProvider): void => {
