@@ -161,7 +161,11 @@ func (c *client) mayMessage(to *route) bool {
 	if remote := to.remote.Load(); remote != nil && remote.Internal { // it has no login here
 		return true
 	}
-	return login.MayMessage(to.sharedLogin.Load())
+	permitted := login.MayMessage(to.sharedLogin.Load())
+	if !permitted {
+		login.ReportRefusal(to.url.String(), auth.PermissionMessage)
+	}
+	return permitted
 }
 
 // Addresses of the node's own parts. "mn" is short for Message Node, reTHINK's name for a node.

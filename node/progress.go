@@ -22,6 +22,20 @@ func (n *Node) Progress(runtime address.Address) pacing.Progress {
 	return r.gauge.Load().Load()
 }
 
+// SocketState returns the bytes that wait for the socket of a runtime, and its round trip if that is measured. Both are 0
+// unless the runtime is connected to this node.
+func (n *Node) SocketState(runtime address.Address) (waiting int, roundTrip time.Duration) {
+	r, _, _ := n.routes.locate(runtime)
+	if r == nil {
+		return 0, 0
+	}
+	c := r.client.Load()
+	if c == nil {
+		return 0, 0
+	}
+	return c.out.bytes(), c.progress.Gauge().Load().RoundTrip
+}
+
 const (
 	// backlogInterval is the least time between the marks that tell a client of a backlog.
 	backlogInterval = 500 * time.Millisecond

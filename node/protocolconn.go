@@ -6,6 +6,7 @@ import (
 	"math"
 	"net"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -110,9 +111,14 @@ func (s *protocolConn) WriteMessage(parts [][]byte, limit time.Duration) error {
 }
 
 // write writes the parts as one WebSocket message. limit is the timeout for each writeChunk.
-func (s *protocolConn) write(limit time.Duration, parts ...[]byte) error {
+func (s *protocolConn) write(limit time.Duration, parts ...[]byte) (err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
+	defer func() {
+		if err != nil && ctx.Err() != nil {
+			err = os.ErrDeadlineExceeded
+		}
+	}()
 	late := time.AfterFunc(limit, cancel)
 	defer late.Stop()
 	kind := websocket.MessageBinary

@@ -52,6 +52,8 @@ func newSendBuffer(l *Limits, memory *budget.Budget, writer func()) *sendBuffer 
 	return &sendBuffer{writer: writer, budget: memory, frameLimit: l.FrameQueue, limit: l.Queue, grows: l.growFrameQueue}
 }
 
+func (b *sendBuffer) bytes() int { return int(b.size.Load()) }
+
 func (b *sendBuffer) wrote(bytes int) { b.size.Add(-int64(bytes)) }
 
 // makeEssential raises the limits and stops the budget from refusing this buffer. It is for the node's own runtime,

@@ -82,6 +82,7 @@ type Request struct {
 	Lazy    bool            `json:"lazy,omitempty"`    // Join: the node may delay Progress events
 	Quiet   bool            `json:"quiet,omitempty"`   // Join: the member does not poll a node that gives notices
 	Sleeps  bool            `json:"sleeps,omitempty"`  // Join: the member hibernates, so a probe would wake it
+	Observe bool            `json:"observe,omitempty"` // Join: the member is read-only, whatever its permissions
 	Movable bool            `json:"movable,omitempty"` // Join: the member follows Answer.Service and the Moved event
 	Forward bool            `json:"forward,omitempty"` // Join: the member understands Answer.Joined
 	Socket  string          `json:"socket,omitempty"`  // Join, Sync: how the member takes its feed on the socket

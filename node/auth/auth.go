@@ -48,6 +48,7 @@ type Authenticator struct {
 	mu          sync.Mutex
 	refusal     error // why nobody is admitted, or nil
 	connections int
+	lastSerial  uint64
 	logins      map[*Login]struct{}
 	runtimes    map[address.Address]*Login
 	accounts    map[accountKey]*account
@@ -221,6 +222,8 @@ func (a *Authenticator) admit(l *Login, g *grant) error {
 	}
 	l.account = a.account(key)
 	l.began = time.Now()
+	a.lastSerial++
+	l.serial = a.lastSerial
 	defer a.prune(l.account)
 	l.grant.Store(g)
 	if !l.delegate && !l.caller {

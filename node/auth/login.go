@@ -22,6 +22,7 @@ type Login struct {
 	caller   bool // see LoginCaller
 	delegate bool // see Delegate
 	began    time.Time
+	serial   uint64
 	account  *account
 	meter    meter
 	grant    atomic.Pointer[grant]

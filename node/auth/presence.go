@@ -101,11 +101,15 @@ func (p *Presence) notify(user string) {
 // held.
 func (l *Login) updatePresence() {
 	user := ""
-	if (l.connected && !l.caller || l.connectedElsewhere) && (l.ended == nil || l.ended == ErrDraining) {
+	if l.isPresent() {
 		user = l.User().ID()
 	}
 	if user != l.presentAs {
 		l.auth.presence.move(l, l.presentAs, user)
 		l.presentAs = user
 	}
+}
+
+func (l *Login) isPresent() bool {
+	return (l.connected && !l.caller || l.connectedElsewhere) && (l.ended == nil || l.ended == ErrDraining)
 }

@@ -106,3 +106,26 @@ func (b *Memory) Stats() Stats {
 	s.Retained = ts.retained.size()
 	return s
 }
+
+// VisitBacklogs calls visit for each consumer for which bytes wait: those that it holds, or all of a subscription that it
+// has to itself. visit runs under a queue's lock.
+func VisitBacklogs(b *Memory, visit func(guard Guard, bytes int)) {
+	for _, q := range b.tables().allQueues() {
+		q.visitBacklogs(visit)
+	}
+}
+
+func (q *queue) visitBacklogs(visit func(guard Guard, bytes int)) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	consumers := q.consumers.active()
+	for _, c := range consumers {
+		bytes := c.heldBytes
+		if q.destination.Name == "" && len(consumers) == 1 {
+			bytes = q.capacity.memory()
+		}
+		if bytes > 0 {
+			visit(c.options.Guard, bytes)
+		}
+	}
+}

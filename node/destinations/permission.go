@@ -1,7 +1,6 @@
 package destinations
 
 import (
-	"strings"
 	"sync/atomic"
 
 	"github.com/hyroute/hyroute/node/broker"
@@ -33,8 +32,7 @@ func (r *Resolver) decide(u *User, a access) (only []string, ok bool) {
 	}
 	for i := range u.Rights {
 		right := &u.Rights[i]
-		typed := right.Type == "" || strings.EqualFold(right.Type, a.to.Routing.String())
-		if typed && right.allows(a.use) && broker.Overlaps(s, right.Pattern, a.to.Name) {
+		if right.hasType(a.to.Routing) && right.allows(a.use) && broker.Overlaps(s, right.Pattern, a.to.Name) {
 			only = append(only, right.Pattern)
 		}
 	}
@@ -45,6 +43,7 @@ func (r *Resolver) decide(u *User, a access) (only []string, ok bool) {
 func (r *Resolver) authorize(request *Request, res *Resolution) error {
 	_, ok := r.decide(request.User, access{request.Use, res.Destination, res.Pattern, res.Group != ""})
 	if !ok || res.Temporary && request.Use != Send && !mayConsumeTemporary(res.Name, request.Owner) {
+		r.report(request.User, request.Use, res.Destination)
 		return refuse(address.NotAuthorized, string(request.Use))
 	}
 	return nil
@@ -94,6 +93,9 @@ func (g *Guard) Shared() *Guard {
 	return &Guard{resolver: g.resolver, client: g.client, access: access{g.use, g.to, g.pattern, true}}
 }
 
+// Client returns whose permissions the guard follows.
+func (g *Guard) Client() Principal { return g.client }
+
 // Scope implements broker.Guard.
 func (g *Guard) Scope() *broker.Scope {
 	user := g.client.User()
@@ -112,6 +114,7 @@ func (g *Guard) Scope() *broker.Scope {
 // Check returns an *address.DestinationError if the client may receive nothing.
 func (g *Guard) Check() error {
 	if g.Scope() == nil {
+		g.resolver.report(g.client.User(), g.use, g.to)
 		return refuse(address.NotAuthorized, string(g.use))
 	}
 	return nil

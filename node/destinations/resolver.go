@@ -17,6 +17,8 @@ type Resolver struct {
 	rules    atomic.Pointer[rules]
 	version  atomic.Uint64
 	creating sync.Mutex // held from checking that an address is missing until it is created
+
+	onRefusal func(Refusal) // may be nil
 }
 
 // New returns a Resolver with domain as an alias, and creates the configured addresses. Errors are a *ConfigError.
@@ -232,6 +234,7 @@ func (r *Resolver) locate(rules *rules, t *transport, request *Request) (Resolut
 		return res, nil
 	}
 	if reserved(res.Name, rules.syntax) && (request.Use == Send || res.Temporary) {
+		r.report(request.User, request.Use, res.Destination)
 		return res, refuse(address.NotAuthorized, "reserved")
 	}
 	if r.meansQueueOfTopic(rules, request, res.Destination) {
@@ -359,6 +362,9 @@ func (r *Resolver) find(rules *rules, t *transport, request *Request, res Resolu
 		return res, nil
 	}
 	if by := r.refusers(rules, t, request, d); len(by) > 0 {
+		if slices.Contains(by, "permission") {
+			r.report(request.User, create, d)
+		}
 		return res, refuse(address.NoAutoCreate, strings.Join(by, ","))
 	}
 	a := broker.Address{Destination: res.Destination}

@@ -65,6 +65,10 @@ func (r *Right) allows(use Use) bool {
 	return false
 }
 
+func (r *Right) hasType(routing address.Routing) bool {
+	return r.Type == "" || strings.EqualFold(r.Type, routing.String())
+}
+
 // ID returns the user's name, or "" for a nil user, which stands for an anonymous client.
 func (u *User) ID() string {
 	if u == nil {
@@ -80,8 +84,7 @@ func (u *User) allows(use Use, d address.Destination, s address.Syntax) bool {
 	}
 	for i := range u.Rights {
 		r := &u.Rights[i]
-		if r.allows(use) && (r.Type == "" || strings.EqualFold(r.Type, d.Routing.String())) &&
-			s.Covers(r.Pattern, d.Name) {
+		if r.allows(use) && r.hasType(d.Routing) && s.Covers(r.Pattern, d.Name) {
 			return true
 		}
 	}

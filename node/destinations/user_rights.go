@@ -10,3 +10,9 @@ func (r *Resolver) UserTopic(id string) address.Destination {
 	s := r.Syntax()
 	return address.Destination{Routing: address.Multicast, Name: usersWord + string(s.Separator) + EscapeName(id, s)}
 }
+
+// AllUsers returns the pattern that matches each UserTopic.
+func (r *Resolver) AllUsers() address.Destination {
+	s := r.Syntax()
+	return Topic(usersWord + string(s.Separator) + string(s.One))
+}

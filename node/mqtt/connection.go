@@ -68,6 +68,7 @@ func newConnection(s *Server, conn net.Conn) *connection {
 		Stalled: c.answerPing, // a PINGREQ may be stuck behind more input than can be held
 	}
 	c.writer = writer.New(conn, writeTimeout, maxQueuedOutput, c.encode, c.written)
+	c.writer.OnError(c.source.WriteFailed)
 	if broker.JournalOf(s.Broker) != nil {
 		c.writer.Gate(c.awaitStored)
 	}

@@ -104,6 +104,7 @@ func (r *request) localQueue(name string, use destinations.Use) (address.Destina
 
 func (r *request) authorize(use destinations.Use, d address.Destination) error {
 	if err := r.service.Resolver.Authorize(r.login.User(), use, d); err != nil {
+		r.login.ReportRefusal(d.String(), string(use))
 		return fmt.Errorf("%s: %w", d, err)
 	}
 	return nil

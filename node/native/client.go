@@ -44,6 +44,9 @@ type currentLogin struct{ atomic.Pointer[auth.Login] }
 // User implements destinations.Principal.
 func (l *currentLogin) User() *destinations.User { return l.Load().User() }
 
+// ConnectionID is that of auth.Login.
+func (l *currentLogin) ConnectionID() string { return l.Load().ConnectionID() }
+
 // temporary is an address that is deleted when its client leaves.
 type temporary struct {
 	address.Destination

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -75,13 +76,32 @@ func (l *listing[T]) finish(answer *message.DestinationAnswer) (rows []T, err er
 }
 
 // list returns the queues, topics and subscriptions that the client may browse.
-func (r *request) list() (answer message.DestinationAnswer, err error) {
+func (r *request) list() (message.DestinationAnswer, error) {
+	answer, _, err := r.listAndSum()
+	return answer, err
+}
+
+// ListAs serves a list for a client without a runtime. waiting counts the waiting messages of all pages.
+func (s *Service) ListAs(
+	login *auth.Login, pattern string, page message.Page,
+) (answer message.DestinationAnswer, waiting int, err error) {
+	s.start.Do(s.initialize)
+	r := request{DestinationRequest: message.DestinationRequest{At: pattern, Page: &page}, service: s, login: login}
+	return r.listAndSum()
+}
+
+func (r *request) listAndSum() (answer message.DestinationAnswer, waiting int, err error) {
 	states, err := r.service.Resolver.States(r.At, r.login.User())
 	if err != nil {
-		return answer, err
+		return answer, 0, err
 	}
+	previous := "" // the rows of a subscription follow each other
 	l := listing[message.DestinationState]{page: r.Page}
 	add := func(s broker.State, id, user, client string) {
+		if id == "" || id != previous {
+			waiting += s.Waiting
+		}
+		previous = id
 		row := message.DestinationState{
 			At: s.At.String(), Subscription: s.Subscription, ID: id, User: user, Client: client,
 			Waiting: s.Waiting, Held: s.Held, Consumers: s.Consumers,
@@ -97,11 +117,11 @@ func (r *request) list() (answer message.DestinationAnswer, err error) {
 	}
 	if hasIDs {
 		if err := r.visitSubscribedTopics(add); err != nil {
-			return answer, err
+			return answer, 0, err
 		}
 	}
 	answer.List, err = l.finish(&answer)
-	return answer, err
+	return answer, waiting, err
 }
 
 // visitSubscribedTopics visits each topic of each subscription.
@@ -114,7 +134,7 @@ func (r *request) visitSubscribedTopics(visit func(s broker.State, id, user, cli
 		var id, user, client string
 		for _, name := range s.Topics {
 			at := destinations.Topic(name)
-			if !matches(at) || r.authorize(destinations.Browse, at) != nil {
+			if !matches(at) || r.service.Resolver.Authorize(r.login.User(), destinations.Browse, at) != nil {
 				continue
 			}
 			if id == "" {

@@ -3,6 +3,7 @@ package native
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -76,11 +77,7 @@ type Service struct {
 // wait for the request. The caller must have verified from, which must be an address below the client's runtime URL.
 // reply gets an HTTP status code.
 func (s *Service) Handle(from string, value []byte, reply func(code uint64, answer message.DestinationAnswer)) {
-	s.start.Do(func() {
-		s.ids = recoverRequestIDs(broker.AdmissionOf(s.Broker))
-		s.admin, _ = s.Broker.(broker.Admin)
-		s.subscriptions, _ = s.Broker.(broker.SubscriptionAdmin)
-	})
+	s.start.Do(s.initialize)
 	sender, err := address.Parse(from)
 	runtime := sender.Entity()
 	if err != nil || !runtime.IsRuntime() {
@@ -115,6 +112,12 @@ func (s *Service) Handle(from string, value []byte, reply func(code uint64, answ
 	} else if err := r.enqueue(runtime.String(), r.serve); err != nil {
 		r.refuse(err)
 	}
+}
+
+func (s *Service) initialize() {
+	s.ids = recoverRequestIDs(broker.AdmissionOf(s.Broker))
+	s.admin, _ = s.Broker.(broker.Admin)
+	s.subscriptions, _ = s.Broker.(broker.SubscriptionAdmin)
 }
 
 // login returns the login under which a runtime uses queues and topics.
@@ -233,6 +236,9 @@ func (r *request) serve() {
 	if r.login, err = r.service.login(r.runtime); err != nil && r.Do != "leave" {
 		if r.releases() && r.Do != "flow" { // the client may not repeat it, and a parked consumer outlasts its login
 			r.release()
+		}
+		if errors.Is(err, auth.ErrLoginRequired) && !r.releases() {
+			r.service.Auth.ReportRefusal(auth.Client{Protocol: destinations.Native}, r.At, auth.PermissionLogin)
 		}
 		r.refuse(err)
 		return

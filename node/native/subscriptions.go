@@ -57,6 +57,7 @@ func (r *request) managedSubscription() (s broker.SubscriptionState, err error) 
 		s = all[i]
 	}
 	if !r.may(destinations.Manage, s) {
+		r.login.ReportRefusal(r.At, string(destinations.Manage))
 		return s, fmt.Errorf("%.80s does not exist, or collects a topic that you may not manage: %w", r.At,
 			&address.DestinationError{Code: address.NotAuthorized, Detail: string(destinations.Manage)})
 	}

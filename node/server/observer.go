@@ -2,6 +2,7 @@ package server
 
 import (
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
@@ -14,16 +15,19 @@ import (
 )
 
 const (
-	logInterval = 10 * time.Second
-	loginLines  = 50 // per interval; enough for tools such as fail2ban to see each offender
+	logInterval   = 10 * time.Second
+	loginLines    = 50 // per interval; enough for tools such as fail2ban to see each offender
+	userLines     = 5  // per interval, so that one user's retries do not hide the refusals of others
+	maxLoggedName = 256
 )
 
 // An observer turns the authenticator's events into metrics and a rate-limited log. The authenticator holds locks
 // that logins need, so the logger must not block.
 type observer struct {
-	logger                *slog.Logger
-	connections           *prometheus.GaugeVec
-	failed, ended, limits *prometheus.CounterVec
+	logger                     *slog.Logger
+	connections                *prometheus.GaugeVec
+	failed, ended, limits      *prometheus.CounterVec
+	refusals, clients, members *prometheus.CounterVec
 
 	mu    sync.Mutex
 	kinds map[string]*logKind
@@ -32,6 +36,27 @@ type observer struct {
 type logKind struct {
 	limiter    *rate.Limiter
 	suppressed int
+	byUser     map[string]int // the lines since the start of the interval
+	since      time.Time
+}
+
+// allow counts a line, unless the kind or the user has had its share. Without a user, only the kind counts.
+func (k *logKind) allow(user *string) bool {
+	if user == nil {
+		return k.limiter.Allow()
+	}
+	if time.Since(k.since) >= logInterval {
+		k.byUser = map[string]int{}
+		k.since = time.Now()
+	}
+	if k.byUser[*user] >= userLines {
+		return false
+	}
+	allowed := k.limiter.Allow()
+	if allowed {
+		k.byUser[*user]++
+	}
+	return allowed
 }
 
 func newObserver(registry prometheus.Registerer, logger *slog.Logger) *observer {
@@ -44,9 +69,19 @@ func newObserver(registry prometheus.Registerer, logger *slog.Logger) *observer 
 		connections: with.NewGaugeVec(
 			prometheus.GaugeOpts{Namespace: namespace, Name: "connections", Help: "Admitted clients."},
 			[]string{"protocol"}),
-		failed: counter("login_failures_total", "Logins refused for their credentials.", "protocol"),
-		ended:  counter("logins_ended_total", "Connections closed by token expiry or revocation.", "protocol"),
-		limits: counter("limit_refusals_total", "Requests refused or delayed by a limit.", "limit"),
+		failed:   counter("login_failures_total", "Logins refused for their credentials.", "protocol"),
+		ended:    counter("logins_ended_total", "Connections closed by token expiry or revocation.", "protocol"),
+		limits:   counter("limit_refusals_total", "Requests refused or delayed by a limit.", "limit"),
+		refusals: counter("permission_refusals_total", "Requests refused for a missing permission.", "permission"),
+		clients:  counter("clients_removed_total", "Connections closed as lost or slow.", "reason"),
+		members:  counter("room_members_removed_total", "Members that the node removed from rooms.", "reason"),
+	}
+	for _, use := range []destinations.Use{destinations.Send, destinations.Consume, destinations.Manage} {
+		o.refusals.WithLabelValues(string(use))
+	}
+	for _, reason := range []string{auth.RemovedLost, auth.RemovedSlow} {
+		o.clients.WithLabelValues(reason)
+		o.members.WithLabelValues(reason)
 	}
 	for _, protocol := range []string{destinations.Native, STOMP, MQTT, AMQP} { // so that the series start at zero
 		o.connections.WithLabelValues(protocol)
@@ -62,6 +97,11 @@ func newObserver(registry prometheus.Registerer, logger *slog.Logger) *observer 
 // warn logs a warning, rate-limited for each kind to the given number of lines per logInterval. The next line that is
 // logged says how many were suppressed.
 func (o *observer) warn(kind string, lines int, text string, attributes ...any) {
+	o.warnFairly(kind, lines, nil, text, attributes...)
+}
+
+// warnFairly is warn with a further limit for each user.
+func (o *observer) warnFairly(kind string, lines int, user *string, text string, attributes ...any) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	k := o.kinds[kind]
@@ -69,7 +109,8 @@ func (o *observer) warn(kind string, lines int, text string, attributes ...any) 
 		k = &logKind{limiter: rate.NewLimiter(rate.Every(logInterval/time.Duration(lines)), lines)}
 		o.kinds[kind] = k
 	}
-	if !k.limiter.Allow() {
+	allowed := k.allow(user)
+	if !allowed {
 		k.suppressed++
 		return
 	}
@@ -101,6 +142,24 @@ func (o *observer) LoginEnded(c auth.Client, cause error) {
 func (o *observer) LimitReached(c auth.Client, e *auth.LimitError) {
 	o.limits.WithLabelValues(e.Limit).Inc()
 	o.warn(e.Limit, 1, "limit reached", clientFields(c, "limit", e.Limit, "value", e.Value)...)
+}
+
+func (o *observer) Refused(c auth.Client, name, permission string) {
+	o.refusals.WithLabelValues(permission).Inc()
+	name = strings.ToValidUTF8(name[:min(len(name), maxLoggedName)], "")
+	o.warnFairly("refused", loginLines, &c.User, "permission refused",
+		"user", c.User, "name", name, "permission", permission)
+}
+
+func (o *observer) Removed(c auth.Client, room, reason string) {
+	if room == "" {
+		o.clients.WithLabelValues(reason).Inc()
+		o.warnFairly("client "+reason, loginLines, &c.User, "client removed", clientFields(c, "reason", reason)...)
+		return
+	}
+	o.members.WithLabelValues(reason).Inc()
+	o.warnFairly("member "+reason, loginLines, &c.User, "room member removed",
+		clientFields(c, "room", room, "reason", reason)...)
 }
 
 func (o *observer) KeysUnavailable(cause error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/drops"
+	"github.com/hyroute/hyroute/node/internal/connections"
 	"github.com/hyroute/hyroute/node/internal/feed"
 	"github.com/hyroute/hyroute/node/internal/logouts"
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp"
@@ -45,6 +46,7 @@ type Services struct {
 	node    *node.Node      // nil until it is created
 	windows *feed.Connections
 	logouts *logouts.Table
+	clients *connections.Directory
 	clock   *wallclock.Clock
 	runs    rooms.RunRecord // nil unless the clock is recorded
 	events  *eventSources   // nil if the node publishes no events

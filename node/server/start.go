@@ -127,6 +127,7 @@ func (s *Server) start(ctx context.Context, settings *settings) error {
 		}
 		s.awaitCurrentReplicas(ctx)
 	}
+	s.services.clients.Start()
 	s.workers.Configure(s.node, settings.Workers)
 	s.registry.MustRegister(collector{s}, collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -237,6 +238,7 @@ func (s *Server) startNode(ctx context.Context, config node.Config) (err error) 
 	}
 	s.services.events = newEventSources(s.settings.Load().Events, s.member)
 	s.followLogouts(ctx)
+	s.services.clients = newDirectory(s)
 	s.node, err = node.New(config)
 	if err == nil && s.config.clustered() {
 		s.watchLinks(ctx)

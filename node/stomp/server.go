@@ -83,6 +83,7 @@ func (s *Server) Serve(conn net.Conn) {
 	c.reader.charge.Account = c.account
 	c.input = inbound.Input[*Frame]{Account: c.account, Read: c.read, Size: frameSize, Overtake: c.overtake}
 	c.writer = writer.New(conn, writeTimeout, maxQueuedOutput, c.encode, c.written)
+	c.writer.OnError(c.source.WriteFailed)
 	if broker.JournalOf(s.Broker) != nil {
 		c.writer.Gate(c.awaitStored)
 	}

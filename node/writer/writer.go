@@ -32,6 +32,7 @@ type Writer[T any] struct {
 	encode    func(b []byte, item T) []byte
 	written   func(items []T)
 	gate      func(items []T) error // may be nil
+	failed    func(error)           // may be nil
 
 	framed Framed // nil: the connection is a byte stream
 	ends   []int  // end offset of each item in the current batch
@@ -84,6 +85,9 @@ func New[T any](
 // Gate sets a function that can delay items before they are encoded, for example until a durable broker has stored what
 // they confirm. If it returns an error, the connection is closed. Call Gate before the first Put.
 func (w *Writer[T]) Gate(wait func(items []T) error) { w.gate = wait }
+
+// OnError sets a function that gets the error of a failed write. Call OnError before the first Put.
+func (w *Writer[T]) OnError(failed func(error)) { w.failed = failed }
 
 // Put queues an item and never blocks. If the Writer has ended, the item is not written, and Left returns it.
 func (w *Writer[T]) Put(item T) {
@@ -312,12 +316,19 @@ func (w *Writer[T]) flush(b []byte) bool {
 		start = w.ends[len(w.ends)-1]
 	}
 	parts := [][]byte{b[start:w.bodyAt], body, b[w.bodyAt:]}
-	return w.write(b[:start]) && w.conn.(Gathering).WriteMessage(parts, w.timeout) == nil
+	return w.write(b[:start]) && w.succeeded(w.conn.(Gathering).WriteMessage(parts, w.timeout))
 }
 
 func (w *Writer[T]) write(b []byte) bool {
 	if w.framed != nil {
-		return len(b) == 0 || w.framed.WriteEach(b, w.ends, w.timeout) == nil
+		return len(b) == 0 || w.succeeded(w.framed.WriteEach(b, w.ends, w.timeout))
 	}
-	return netwrite.InParts(w.conn, b, w.timeout) == nil
+	return w.succeeded(netwrite.InParts(w.conn, b, w.timeout))
+}
+
+func (w *Writer[T]) succeeded(err error) bool {
+	if err != nil && w.failed != nil {
+		w.failed(err)
+	}
+	return err == nil
 }

@@ -169,6 +169,7 @@ func (r *Registry) Create(runtime address.Address, login *auth.Login, request *R
 		return refusal.New(403, "body.value.runtime: must be the runtime that this socket opened")
 	}
 	if err := cmp.Or(r.mayOwn(runtime, login, v.url), r.mayLabel(login, v.user)); err != nil {
+		login.ReportRefusal(v.url.String(), auth.PermissionRegister)
 		return err
 	}
 	abandoned := r.abandonedBy(v.url, login)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -74,7 +73,7 @@ func (s *Service) HasSecret(ctx context.Context, name string) (bool, error) {
 func (s *Service) mayBroadcast(login *auth.Login, name string) error {
 	writes, err := s.gate.access(login, name)
 	if err == nil && !writes {
-		return &refusal{403, "read-only", fmt.Sprintf("user %q may only observe this room", login.User().ID())}
+		return s.gate.readOnly(login, name)
 	}
 	return err
 }

@@ -1,10 +1,13 @@
 package rooms
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/auth"
+	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/runtime/address"
 )
 
 // admitAPICall checks the room name, the API client's permission (by calling may), and its rate limit.
@@ -31,6 +34,7 @@ func (g *gate) mayRead(login *auth.Login, name string) error {
 type Filter struct {
 	prefix  string // a prefix of every name that matches
 	Matches func(room string) bool
+	Warning string // why the client's permissions can never fill the listing, or empty
 }
 
 // AdmitListing checks that an API client may list rooms, and returns the filter for its pattern. An empty pattern
@@ -51,5 +55,15 @@ func (s *Service) AdmitListing(login *auth.Login, pattern string) (f Filter, err
 	}
 	topics := roomwire.Topic(syntax, pattern) // as in permissions, where a wildcard also matches a name with $
 	f.Matches = func(room string) bool { return syntax.Match(topics, roomwire.Topic(syntax, room)) }
+	f.Warning = s.gate.whyNoRooms(login.User(), destinations.Topic(topics))
 	return f, login.Allow(len(pattern))
+}
+
+func (g *gate) whyNoRooms(user *destinations.User, topics address.Destination) string {
+	allows := func(use destinations.Use) bool { return g.resolver.AllowsAny(user, use, topics) }
+	if allows(destinations.Observe) || allows(destinations.Send) && allows(destinations.Consume) {
+		return ""
+	}
+	const format = "user %q needs the permissions send and consume, or observe, on a topic within %s"
+	return fmt.Sprintf(format, user.ID(), topics.Name)
 }

@@ -252,8 +252,9 @@ func apiLogError(err error) error {
 	case errors.Is(err, roomlog.ErrWrongSecret):
 		return errSecretLog
 	}
-	if r, ok := logRefusal(err).(*refusal); ok {
-		return r
+	refused := logRefusal(err)
+	if _, ok := errors.AsType[*refusal](refused); ok {
+		return refused
 	}
 	return &refusal{503, "unavailable", err.Error()}
 }

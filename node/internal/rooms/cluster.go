@@ -15,6 +15,7 @@ import (
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/internal/cluster/lease"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
+	"github.com/hyroute/hyroute/runtime/address"
 )
 
 const (
@@ -92,6 +93,14 @@ func (c *Cluster) Stats() Stats {
 		return Stats{}
 	}
 	return c.service.Load().Stats()
+}
+
+// Backlog is Service.Backlog for this node's partitions. c may be nil.
+func (c *Cluster) Backlog(runtime address.Address) int {
+	if c == nil || c.service.Load() == nil {
+		return 0
+	}
+	return c.service.Load().Backlog(runtime)
 }
 
 // Leave asks the coordinator to move this node's rooms to other nodes, and waits briefly for the move.

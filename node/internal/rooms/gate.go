@@ -107,9 +107,37 @@ func (g *gate) pattern(topic address.Destination) string {
 	return destinations.PatternOf(topic.Name, g.resolver.Syntax())
 }
 
+// deny marks an error as being due to a missing permission for a room.
+func (g *gate) deny(login *auth.Login, room string, use destinations.Use, err error) error {
+	return &denial{err, func() { login.ReportRefusal(g.topic(room).String(), string(use)) }}
+}
+
+// readOnly returns the error for an observer that writes.
+func (g *gate) readOnly(login *auth.Login, room string) error {
+	text := fmt.Sprintf("user %q may only observe this room", login.User().ID())
+	return g.deny(login, room, g.missingToWrite(login, room), &refusal{403, "read-only", text})
+}
+
+func (g *gate) missingToWrite(login *auth.Login, room string) destinations.Use {
+	if g.permits(login.User(), destinations.Send, g.topic(room)) {
+		return destinations.Consume
+	}
+	return destinations.Send
+}
+
+// loginFor returns the login of a runtime that asks for a room.
+func (g *gate) loginFor(runtime address.Address, room string) (*auth.Login, error) {
+	login, err := g.auth.Runtime(runtime)
+	if errors.Is(err, auth.ErrLoginRequired) {
+		client := auth.Client{Protocol: destinations.Native}
+		err = &denial{err, func() { g.auth.ReportRefusal(client, g.topic(room).String(), auth.PermissionLogin) }}
+	}
+	return login, err
+}
+
 // admit returns an error unless the member may be in its room.
 func (g *gate) admit(m *member) (admission, error) {
-	login, err := g.auth.Runtime(m.runtime)
+	login, err := g.loginFor(m.runtime, m.room.name)
 	if err != nil {
 		return admission{}, err
 	}
@@ -122,7 +150,8 @@ func (g *gate) admit(m *member) (admission, error) {
 			login.User().ID())
 	}
 	m.login = login
-	return admission{login, roomwire.Terms{ReadOnly: !writes, Rate: g.rate(), ViaNode: g.needsNode(m)}}, nil
+	terms := roomwire.Terms{ReadOnly: !writes || m.observes, Rate: g.rate(), ViaNode: g.needsNode(m)}
+	return admission{login, terms}, nil
 }
 
 func (g *gate) permits(user *destinations.User, use destinations.Use, topic address.Destination) bool {
@@ -137,6 +166,7 @@ func (g *gate) access(login *auth.Login, room string) (writes bool, err error) {
 	if !writes && !g.permits(user, destinations.Observe, topic) {
 		err = forbidden("user %q needs the permissions send and consume, or observe, on the topic %s",
 			user.ID(), g.pattern(topic))
+		err = g.deny(login, room, g.missingToWrite(login, room), err)
 	}
 	return writes, err
 }
@@ -169,7 +199,8 @@ func (g *gate) allow(m *member, messages, bytes int) (admission, error) {
 // mayRemove returns an error unless the login may remove members from the room.
 func (g *gate) mayRemove(login *auth.Login, room string) error {
 	if user, topic := login.User(), g.topic(room); !g.permits(user, destinations.Manage, topic) {
-		return forbidden("user %q needs the permission manage on the topic %s", user.ID(), g.pattern(topic))
+		err := forbidden("user %q needs the permission manage on the topic %s", user.ID(), g.pattern(topic))
+		return g.deny(login, room, destinations.Manage, err)
 	}
 	return nil
 }
@@ -187,8 +218,9 @@ func (g *gate) mayReshape(login *auth.Login, room string) error {
 	user := login.User()
 	topic := g.topic(room)
 	if g.resolver.RoomLog(room).AppendOnly && !g.permits(user, destinations.Manage, topic) {
-		return forbidden("the log is append-only: user %q needs the permission manage on the topic %s to make a "+
+		err := forbidden("the log is append-only: user %q needs the permission manage on the topic %s to make a "+
 			"snapshot or to turn trimming off", user.ID(), g.pattern(topic))
+		return g.deny(login, room, destinations.Manage, err)
 	}
 	return nil
 }

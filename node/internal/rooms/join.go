@@ -32,7 +32,7 @@ func (s joiner) join(id string, q *roomwire.Request) (answer roomwire.Answer, er
 	m := &member{
 		room: s.room(q.Room), id: id, runtime: runtime, run: q.Run, address: q.Address, version: q.Version, heard: time.Now(),
 		check: q.Check, movable: q.Movable, lazy: q.Lazy, quiet: q.Quiet, endpoint: endpoint, cameFrom: q.Epoch,
-		sleeps: q.Sleeps,
+		sleeps: q.Sleeps, observes: q.Observe,
 	}
 	switch p := m.room.partition; {
 	case p == nil && s.coordinator != nil:

@@ -187,7 +187,7 @@ func readLogCall(m *host.Message) (c *logCall, payload []byte, err error) {
 // admit checks the caller's permission, and returns its user ID. An append, a snapshot part, a find or an erasure
 // counts as one message against the rate limit.
 func (s *logService) admit(c *logCall, bytes int) (user string, err error) {
-	login, err := s.gate.auth.Runtime(c.runtime)
+	login, err := s.gate.loginFor(c.runtime, c.Room)
 	if err != nil {
 		return "", err
 	}
@@ -217,7 +217,7 @@ func (s *logService) admit(c *logCall, bytes int) (user string, err error) {
 	case c.Do != roomwire.LogAppend && c.Do != roomwire.LogAppendNext && c.Do != roomwire.LogSnapshot:
 		return user, nil
 	case !writes:
-		return "", &refusal{403, "read-only", fmt.Sprintf("user %q may only observe this room", user)}
+		return "", s.gate.readOnly(login, c.Room)
 	}
 	if c.Do == roomwire.LogSnapshot || c.Whole {
 		if err := s.gate.mayReshape(login, c.Room); err != nil {

@@ -28,6 +28,7 @@ type member struct {
 	lazy     bool   // the client accepts delayed progress reports
 	quiet    bool   // the client does not poll
 	sleeps   bool   // the client hibernates, and is probed only when in doubt
+	observes bool   // the client has asked to be read-only
 	check    string // the check value of its secret; empty without a secret
 	terms    roomwire.Terms
 	state    json.RawMessage

@@ -103,6 +103,8 @@ func (f *memberFeed) hasOrphans() bool {
 	return has(f.queue.entries) || slices.ContainsFunc(f.out.InFlight(), carries)
 }
 
+func (f *memberFeed) queued() int { return f.queue.bytes }
+
 // lag estimates by how many bytes the member is behind the room's fastest member.
 func (f *memberFeed) lag() int { return f.queue.bytes - f.member.room.unreached }
 

@@ -56,11 +56,24 @@ type refusal struct {
 
 func (r *refusal) Error() string { return r.text }
 
+// A denial is an error for a missing permission. It is reported only when a client gets it as an answer, because
+// listings and reviews make the same checks.
+type denial struct {
+	error
+	report func()
+}
+
+func (d *denial) Unwrap() error { return d.error }
+
 func forbidden(format string, args ...any) error {
 	return &refusal{403, roomwire.ReasonForbidden, fmt.Sprintf(format, args...)}
 }
 
+// refusalOf returns the answer to a request that has failed, and reports a denial.
 func refusalOf(err error) (uint64, roomwire.Answer) {
+	if d, ok := errors.AsType[*denial](err); ok {
+		d.report()
+	}
 	status, reason := classify(err)
 	return status, roomwire.Answer{Reason: reason, Text: err.Error()}
 }

@@ -192,6 +192,16 @@ func (s *Service) Stats() Stats {
 	return Stats{len(s.rooms), len(s.members), bits.OnesCount64(uint64(all)), s.feeder.deliveries}
 }
 
+// Backlog returns the bytes that wait for a runtime's members.
+func (s *Service) Backlog(runtime address.Address) (bytes int) {
+	s.locked(func() {
+		for _, m := range s.byRuntime[runtime.String()] {
+			bytes += m.feed.queued()
+		}
+	})
+	return bytes
+}
+
 // locked runs action with the lock held, unless the service is closed.
 func (s *Service) locked(action func()) {
 	s.mu.Lock()
@@ -336,6 +346,7 @@ func (s *Service) remove(m *member, reason string) {
 // evict removes a member that has not asked for that, and has its client check its memberships.
 func (s *Service) evict(m *member, reason string) {
 	if !m.removed {
+		m.login.ReportRemoval(m.room.name, reason)
 		s.remove(m, reason)
 		s.options.Recheck(m.runtime)
 	}

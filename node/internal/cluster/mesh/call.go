@@ -16,6 +16,7 @@ var ErrGone = errors.New("the other node is no longer reachable")
 
 // Calls are requests between nodes, each with one reply.
 type Calls struct {
+	kind    Kind
 	lastID  atomic.Uint64
 	waiting sync.Map // chan []byte by call ID
 }
@@ -23,7 +24,12 @@ type Calls struct {
 // Calls sets up requests between nodes, and must be called before Start. The handler runs in a new goroutine for each
 // request. Its reply arrives after any Table changes that it has made.
 func (m *Mesh) Calls(handler func(from *Peer, request []byte) (reply []byte)) *Calls {
-	c := &Calls{}
+	return m.CallsOf(call, reply, handler)
+}
+
+// CallsOf is Calls for a further handler, whose records have their own kinds.
+func (m *Mesh) CallsOf(call, reply Kind, handler func(from *Peer, request []byte) []byte) *Calls {
+	c := &Calls{kind: call}
 	m.Handle(call, func(from *Peer, record []byte) {
 		if record := bytes.Clone(record); len(record) >= callIDSize {
 			go func() { from.out.add(reply, true, record[:callIDSize], handler(from, record[callIDSize:])) }()
@@ -46,7 +52,7 @@ func (c *Calls) Call(ctx context.Context, to *Peer, request []byte) ([]byte, err
 	replied := make(chan []byte, 1)
 	c.waiting.Store(id, replied)
 	defer c.waiting.Delete(id)
-	to.out.add(call, true, binary.BigEndian.AppendUint64(nil, id), request)
+	to.out.add(c.kind, true, binary.BigEndian.AppendUint64(nil, id), request)
 	select {
 	case reply := <-replied:
 		return reply, nil

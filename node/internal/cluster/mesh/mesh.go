@@ -45,6 +45,9 @@ const (
 	clockRequest
 	clockAnswer
 	Recheck
+	NodeNames
+	MeasureCall
+	MeasureReply
 )
 
 const (

@@ -241,7 +241,8 @@ func (c *connection) dispatch(f *frame) error {
 }
 
 func (c *connection) write() {
-	if writeLoop(c.conn, c.mailbox.wakeup, c.heartbeat, c.nextBatch) != nil {
+	if err := writeLoop(c.conn, c.mailbox.wakeup, c.heartbeat, c.nextBatch); err != nil {
+		c.source.WriteFailed(err)
 		c.conn.Close()
 		c.mu.Lock()
 		defer c.mu.Unlock()

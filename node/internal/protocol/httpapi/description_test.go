@@ -59,7 +59,7 @@ func CheckResponse(request *http.Request, status, contentType, body string) erro
 // conforms is stricter than JSON Schema: an object with described properties may have no others.
 func conforms(value any, schema object) error {
 	types := map[any]string{"object": "map[string]interface {}", "array": "[]interface {}", "string": "string",
-		"integer": "float64", "boolean": "bool"}
+		"integer": "float64", "number": "float64", "boolean": "bool"}
 	if kind := schema["type"]; kind != nil && types[kind] != fmt.Sprintf("%T", value) {
 		return fmt.Errorf("%v is no %s", value, kind)
 	}

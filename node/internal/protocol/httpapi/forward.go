@@ -18,7 +18,9 @@ const remoteHeader = "Hyroute-Remote"
 // confirmHeader asks the queue owner for an interim response as soon as it has accepted the token.
 const confirmHeader = "Hyroute-Confirm-Login"
 
-var forwardedHeaders = []string{"Authorization", "Content-Type", "Content-Encoding", keyHeader}
+var forwardedHeaders = []string{
+	"Authorization", "Content-Type", "Content-Encoding", keyHeader, "Traceparent", "Tracestate",
+}
 
 // A Forwarder passes calls to the node that owns the queues.
 type Forwarder struct {

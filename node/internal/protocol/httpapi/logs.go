@@ -31,10 +31,11 @@ func (s *Service) listLogs(c *call) *response {
 		return roomResponse(nil, err)
 	}
 	all := s.options.Logs.List(c.caller.login, filter, c.query.Get("after"))
-	return jsonResponse(pageOf("logs", all, c.limit, func(d roomlog.Description) (string, any) {
+	body := pageOf("logs", all, c.limit, func(d roomlog.Description) (string, any) {
 		written := d.Written.UTC().Truncate(time.Millisecond)
 		return d.Room, listedLog{d.Room, d.Entries, d.EntryBytes + d.SnapshotBytes, written, d.Secret}
-	}))
+	})
+	return jsonResponse(withWarning(body, filter.Warning))
 }
 
 func (s *Service) appendToLog(c *call) pending {

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"github.com/hyroute/hyroute/node/internal/protocol/tracecontext"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -19,6 +20,7 @@ func (s *Service) put(c *call, read func(string) (address.Destination, error)) p
 	request.At = to.String()
 	request.ContentType = v.contentType
 	request.Text = v.form == message.Text || v.form == message.JSON
+	request.Headers = tracecontext.ToMessage(c.request.Header, request.Headers)
 	var record func(at string) (undo func())
 	if c.record != nil {
 		record = func(at string) func() { return c.record(confirmation(at)) }

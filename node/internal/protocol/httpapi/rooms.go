@@ -45,7 +45,7 @@ func (s *Service) listRooms(c *call) *response {
 	found, complete, err := s.options.Rooms.List(ctx, c.caller.login, filter.Matches, c.query.Get("after"), c.limit+1)
 	body := pageOf("rooms", slices.Values(found), c.limit, func(r rooms.ListedRoom) (string, any) { return r.Name, r })
 	body["complete"] = complete
-	return roomResponse(body, err)
+	return roomResponse(withWarning(body, filter.Warning), err)
 }
 
 func (s *Service) members(c *call) *response {

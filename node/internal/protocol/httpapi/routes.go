@@ -55,6 +55,8 @@ var routes = []route{
 	{http.MethodPost, logPattern, appending, roomwire.MaxLogEntry, false, await((*Service).appendToLog)},
 	{http.MethodDelete, logPattern, []string{"permanent"}, 0, false, (*Service).deleteLog},
 	{http.MethodDelete, "log-entries/{room}", []string{"id", "user"}, 0, false, (*Service).eraseEntries},
+	{http.MethodGet, "queues", listing, 0, false, (*Service).listQueues},
+	{http.MethodGet, "connections", []string{"user", "after", "limit"}, 0, false, (*Service).listConnections},
 	{http.MethodGet, "users", []string{"after", "limit"}, 0, false, (*Service).listUsers},
 	{http.MethodPost, "users/{user}/send", waiting, maxMessage, false, await((*Service).sendToUser)},
 	{http.MethodPost, logoutPattern, nil, 0, false, (*Service).logOut},

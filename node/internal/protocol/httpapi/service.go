@@ -8,6 +8,7 @@ import (
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
+	"github.com/hyroute/hyroute/node/internal/connections"
 	"github.com/hyroute/hyroute/node/internal/logouts"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/node/native"
@@ -29,6 +30,8 @@ type Options struct {
 	Rooms   *rooms.Service
 	Logs    *rooms.APILogs
 	Logouts *logouts.Store
+	// Connections lists the clients of all nodes.
+	Connections *connections.Directory
 	// NodeURL and Dial connect a runtime to this node.
 	NodeURL string
 	Dial    stubs.DialFunc

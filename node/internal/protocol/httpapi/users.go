@@ -43,6 +43,7 @@ func (s *Service) authorizeUser(c *call, use destinations.Use) *response {
 		user := login.User()
 		syntax := resolver.Syntax()
 		pattern := destinations.PatternOf(topic.Name, syntax)
+		login.ReportRefusal(topic.Name, string(use))
 		return failure(403, "refused", "forbidden", format, user.ID(), use, pattern, rightsHint(user, syntax))
 	}
 	return nil
@@ -63,12 +64,8 @@ func (s *Service) listUsers(c *call) *response {
 	login := c.caller.login
 	resolver := s.options.Queues.Resolver
 	presence := s.options.Auth.Presence()
-	err := login.MayUseDestinations()
-	if err == nil {
-		err = login.Allow(0)
-	}
-	if err != nil {
-		return admissionFailure(err)
+	if refusal := admitListing(c); refusal != nil {
+		return refusal
 	}
 	after := c.query.Get("after")
 	users := slices.DeleteFunc(presence.Users(), func(user string) bool { return user <= after })
@@ -83,7 +80,8 @@ func (s *Service) listUsers(c *call) *response {
 			}
 		}
 	}
-	return jsonResponse(pageOf("users", visible, c.limit, func(u listedUser) (string, any) { return u.User, u }))
+	body := pageOf("users", visible, c.limit, func(u listedUser) (string, any) { return u.User, u })
+	return jsonResponse(withWarning(body, s.whyNoUsers(c, destinations.Browse)))
 }
 
 func (s *Service) sendToUser(c *call) pending {

@@ -24,6 +24,7 @@ const (
 type Reader struct {
 	conn  net.Conn
 	cause atomic.Pointer[error]
+	login atomic.Pointer[auth.Login] // from Admit until a timeout is reported
 
 	mu       sync.Mutex
 	deadline time.Time     // for the login, or after Stop; overrides idle
@@ -41,6 +42,7 @@ func (r *Reader) Admit(login *auth.Login, idle time.Duration) {
 	r.deadline = time.Time{}
 	r.idle = idle
 	r.mu.Unlock()
+	r.login.Store(login)
 	login.OnEnd(r.Stop)
 }
 
@@ -51,7 +53,17 @@ func (r *Reader) Read(b []byte) (int, error) {
 	if cause := r.Cause(); cause != nil && errors.Is(err, os.ErrDeadlineExceeded) {
 		err = cause
 	}
+	r.reportTimeout(err, auth.RemovedLost)
 	return n, err
+}
+
+// WriteFailed takes the error with which writing to the client has ended.
+func (r *Reader) WriteFailed(err error) { r.reportTimeout(err, auth.RemovedSlow) }
+
+func (r *Reader) reportTimeout(err error, reason string) {
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		r.login.Swap(nil).ReportRemoval("", reason)
+	}
 }
 
 func (r *Reader) renewDeadline() error {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
+	"github.com/hyroute/hyroute/node/internal/protocol/tracecontext"
 )
 
 const (
@@ -290,7 +291,7 @@ func (dp *dispatcher) request(ctx context.Context, j *job, config *Config) {
 	dp.hook.Budget.Charge(budget.Buffers, cap(body))
 	defer dp.hook.Budget.Release(budget.Buffers, cap(body))
 	began := time.Now()
-	j.outcome = post(ctx, dp.hook.transport, config, id, body)
+	j.outcome = post(ctx, dp.hook.transport, config, id, body, tracecontext.FromMessage(j.Message.Header))
 	j.outcome.took = time.Since(began)
 	if ctx.Err() == nil {
 		dp.hook.monitor.note(id, j.outcome)

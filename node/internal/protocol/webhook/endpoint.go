@@ -65,7 +65,9 @@ func newTransport(dial dialFunc) *http.Transport {
 }
 
 // post makes one signed request.
-func post(ctx context.Context, transport http.RoundTripper, c *Config, id string, body []byte) outcome {
+func post(
+	ctx context.Context, transport http.RoundTripper, c *Config, id string, body []byte, trace [][2]string,
+) outcome {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	var connected atomic.Bool
@@ -76,6 +78,9 @@ func post(ctx context.Context, transport http.RoundTripper, c *Config, id string
 	request, err := newRequest(ctx, c, id, body)
 	if err != nil {
 		return outcome{result: Unreachable, cause: describe(err, c)}
+	}
+	for _, header := range trace {
+		request.Header.Set(header[0], header[1])
 	}
 	response, err := transport.RoundTrip(request)
 	switch {

@@ -1,0 +1,43 @@
+package auth
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/hyroute/hyroute/runtime/address"
+)
+
+// A ConnectedClient describes a client of any protocol, which may be anonymous.
+type ConnectedClient struct {
+	Client
+	ID      string          // see Login.ConnectionID
+	Runtime address.Address // zero unless the protocol is the native one
+	Since   time.Time       // zero for a runtime at another node
+}
+
+// Connected returns the clients that Presence counts, and the anonymous ones, in no particular order.
+func (a *Authenticator) Connected() []ConnectedClient {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	all := make([]ConnectedClient, 0, len(a.logins))
+	for l := range a.logins {
+		replaced := !l.runtime.IsZero() && a.runtimes[l.runtime] != l
+		if !l.isPresent() || replaced {
+			continue
+		}
+		c := ConnectedClient{Client: l.client(), ID: l.ConnectionID(), Runtime: l.runtime}
+		if l.connected {
+			c.Since = l.began
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+// ConnectionID returns the ID of the client's runtime, or else one that is unique at this node.
+func (l *Login) ConnectionID() string {
+	if !l.runtime.IsZero() {
+		return l.runtime.ID()
+	}
+	return l.protocol + "-" + strconv.FormatUint(l.serial, 10)
+}

@@ -1,0 +1,60 @@
+package server
+
+import (
+	"os"
+	"time"
+
+	"github.com/hyroute/hyroute/node/broker"
+	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/connections"
+	"github.com/hyroute/hyroute/runtime/address"
+)
+
+// newDirectory returns the node's list of connections. In a cluster, it must be called before the mesh starts.
+func newDirectory(s *Server) *connections.Directory {
+	d := connections.New(connections.Sources{
+		Auth:   s.services.Auth,
+		Socket: func(runtime address.Address) (int, time.Duration) { return s.node.SocketState(runtime) },
+		Rooms: func(runtime address.Address) int {
+			bytes := s.services.rooms.partitions().Backlog(runtime)
+			if q := s.owner.current.Load(); q != nil {
+				bytes += q.native.rooms.Backlog(runtime)
+			}
+			return bytes
+		},
+		Consumers: func(visit func(id string, bytes int)) {
+			if q := s.owner.current.Load(); q != nil {
+				broker.VisitBacklogs(q.broker.Memory, func(g broker.Guard, bytes int) { visit(connectionOf(g), bytes) })
+			}
+		},
+	})
+	if s.member != nil {
+		d.Join(s.member.Mesh(), nodeName(s))
+	}
+	return d
+}
+
+// connectionOf returns the ID of the connection whose consumer has a guard, or "" if it is no client's.
+func connectionOf(guard broker.Guard) string {
+	g, ok := guard.(*destinations.Guard)
+	if !ok {
+		return ""
+	}
+	client, ok := g.Client().(interface{ ConnectionID() string })
+	if !ok {
+		return ""
+	}
+	return client.ConnectionID()
+}
+
+// nodeName tells the nodes of a cluster apart.
+func nodeName(s *Server) string {
+	if folder := s.storage.folder; folder != nil {
+		return folder.Member
+	}
+	host, _ := os.Hostname() // without it, the address alone must do
+	if listener := s.Addr(HTTP); listener != nil {
+		return host + "/" + listener.String()
+	}
+	return host
+}
