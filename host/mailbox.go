@@ -73,6 +73,12 @@ func (mb *mailbox) enqueue(messages ...*Message) {
 	mb.queue = append(mb.queue, messages...)
 }
 
+func (mb *mailbox) length() int {
+	mb.mu.Lock()
+	defer mb.mu.Unlock()
+	return mb.count
+}
+
 func (mb *mailbox) wake() {
 	select {
 	case mb.ready <- struct{}{}:

@@ -26,6 +26,17 @@ type Stats struct {
 	Peers    []PeerStats
 	Paths    []PathTaken // the latest 256 path changes, oldest first
 	Dropped  uint64      // frames that could not be used
+	Rooms    []RoomStats
+	Waiting  int // messages and events that have arrived, and wait for a listener, a consumer or a room's reader
+}
+
+// RoomStats describe one membership in a room.
+type RoomStats struct {
+	Name    string
+	Members int
+	Direct  bool   // this member sends a copy to each other member itself
+	Reason  string // why it sends to the node instead (docs/troubleshooting.md#why-is-a-room-relayed)
+	Waiting int    // events that the application has not read
 }
 
 // SessionStats are the statistics of one session, which is one lane to one peer.
@@ -74,6 +85,9 @@ func (r *Runtime) Stats(ctx context.Context) (Stats, error) {
 		}
 		stats.Dropped = effect.(*engine.Stats).Dropped
 		stats.Paths = l.queries.pathsTaken()
+		for _, e := range l.endpoints.all() {
+			stats.Waiting += e.mailbox.length()
+		}
 		peers = l.transports.peerStubs()
 		return true
 	}))
@@ -84,6 +98,14 @@ func (r *Runtime) Stats(ctx context.Context) (Stats, error) {
 		if s, ok := p.stub.Stats(); ok { // Stats may block, so it is called outside the loop
 			stats.Peers = append(stats.Peers, PeerStats{p.peer.String(), s})
 		}
+	}
+	stats.Waiting += r.layers.queues.Waiting()
+	for _, room := range r.layers.rooms.Stats() {
+		if room.Reason == "direct-limit" && r.options.NoDirect {
+			room.Reason = "no-webrtc"
+		}
+		stats.Rooms = append(stats.Rooms, RoomStats(room))
+		stats.Waiting += room.Waiting
 	}
 	return stats, nil
 }

@@ -43,5 +43,6 @@ export type { Encryption } from "./transport/privacy.ts";
 export type { Token } from "./transport/login.ts";
 export type { RuntimeEvents } from "./api/events.ts";
 export type { RuntimeStatus } from "./core/events.ts";
+export type { RoomStats } from "./base/room-stats.ts";
 export type { PathTaken, PeerStats, RuntimeStats, SessionStats } from "./core/stats.ts";
 export type { By, Path, Status } from "./base/lines.ts";

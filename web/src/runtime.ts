@@ -181,10 +181,12 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
     this.#client.port.usePolicy(rules);
   }
 
-  /** Counters for each session and direct connection, and the latest path changes. */
+  /** Counters for each session, direct connection and room, the latest path changes, and what waits for handlers. */
   async stats(): Promise<RuntimeStats> {
-    const { queries, bridge } = this.#client;
-    return readStats(queries.ask, bridge.carriers, bridge.pathChanges);
+    const { queries, bridge, layers, endpoints } = this.#client;
+    const counted = await readStats(queries.ask, bridge.carriers, bridge.pathChanges);
+    const { rooms, waiting } = layers.stats();
+    return { ...counted, rooms, waiting: endpoints.list().reduce((sum, { queue }) => sum + queue.size, waiting) };
   }
 
   /** Rejects pending calls with `closed`, and releases names, consumers and connections, on the node too. */

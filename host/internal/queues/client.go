@@ -19,6 +19,7 @@ type Client struct {
 	port      layer.Port
 	endpoint  func() (layer.Endpoint, error) // sends the requests; its address proves which runtime they come from
 	consumers atomic.Uint64
+	started   sync.Map      // its keys are the running *Consumer
 	holds     atomic.Bool   // the node may have consumers or temporary queues of this run
 	answered  atomic.Bool   // the queue service has answered at least once, so it exists
 	changes   atomic.Uint64 // counts the changes through which a reply may be lost
@@ -44,6 +45,15 @@ func New(port layer.Port) *Client {
 		return e, err
 	})
 	return cl
+}
+
+// Waiting counts the deliveries that consumers have taken from their endpoints, and that wait for a handler.
+func (cl *Client) Waiting() (n int) {
+	for key := range cl.started.Range {
+		c := key.(*Consumer)
+		n += c.workers.waiting() + c.feed.waiting()
+	}
+	return n
 }
 
 func (cl *Client) service() string { return "hyperty://" + cl.port.Self().Domain + "/destinations" }

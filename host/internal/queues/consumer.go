@@ -119,9 +119,11 @@ func (cl *Client) Consume(ctx context.Context, at address.Destination, handler H
 	}
 	c.renewals.start(c.ctx)
 	c.endpoint.Listen(c.receive)
+	cl.started.Store(c, nil)
 	detach := context.AfterFunc(cl.consuming, c.stop)
 	context.AfterFunc(c.ctx, func() {
 		detach()
+		cl.started.Delete(c)
 		stopWatching()
 		if c.feed != nil {
 			c.feed.Close()
@@ -244,7 +246,7 @@ func (c *Consumer) receive(m *layer.Incoming) {
 	if c.workers == nil {
 		c.handle(&head, body, err)
 	} else {
-		c.workers.add(job{head.Group, func() { c.handle(&head, body, err) }})
+		c.workers.add(job{group: head.Group, run: func() { c.handle(&head, body, err) }, messages: 1})
 	}
 }
 

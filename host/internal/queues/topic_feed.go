@@ -1,6 +1,8 @@
 package queues
 
 import (
+	"sync/atomic"
+
 	"github.com/hyroute/hyroute/host/internal/feed"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -13,6 +15,7 @@ type topicFeed struct {
 	consumer *Consumer
 	progress feedProgress
 	worker   *workerPool
+	rest     atomic.Int64 // the deliveries behind the current one in its packet
 }
 
 func newTopicFeed(c *Consumer) *topicFeed {
@@ -26,13 +29,14 @@ func newTopicFeed(c *Consumer) *topicFeed {
 
 func (f *topicFeed) take(p packet) {
 	f.progress.packetArrived(&p)
-	f.worker.add(job{run: func() { f.handle(&p) }})
+	f.worker.add(job{run: func() { f.handle(&p) }, messages: len(p.Items)})
 }
 
 func (f *topicFeed) handle(p *packet) {
 	c := f.consumer
 	var head message.DestinationDelivery
-	for _, item := range p.Items {
+	for i, item := range p.Items {
+		f.rest.Store(int64(len(p.Items) - 1 - i))
 		head = *item.Head
 		head.Epoch = p.Owner
 		head.Delivery = item.Number
@@ -45,6 +49,14 @@ func (f *topicFeed) handle(p *packet) {
 		}
 	}
 	f.progress.packetDone(p)
+}
+
+// waiting counts the deliveries that the handler has not had. f may be nil.
+func (f *topicFeed) waiting() int {
+	if f == nil {
+		return 0
+	}
+	return f.worker.waiting() + int(f.rest.Load())
 }
 
 // drain waits for the handler of what has arrived, because a later consumer on the node may have no feed.

@@ -1,11 +1,16 @@
 package queues
 
-import "sync"
+import (
+	"maps"
+	"slices"
+	"sync"
+)
 
 // A job is a delivery that is ready for its handler.
 type job struct {
-	group string
-	run   func()
+	group    string
+	run      func()
+	messages int
 }
 
 // A workerPool runs jobs concurrently, except that the jobs of one group run one at a time and in order. The consumer's
@@ -38,6 +43,21 @@ func (p *workerPool) add(j job) {
 	}
 	p.idle--
 	go p.work(j)
+}
+
+// waiting counts the messages of the jobs that have not started. p may be nil.
+func (p *workerPool) waiting() (n int) {
+	if p == nil {
+		return 0
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, jobs := range append(slices.Collect(maps.Values(p.behind)), p.ready) {
+		for _, j := range jobs {
+			n += j.messages
+		}
+	}
+	return n
 }
 
 func (p *workerPool) work(j job) {

@@ -42,6 +42,21 @@ type Publisher struct {
 // Direct reports whether the member sends to every other member itself, without fan-out by the node.
 func (p *Publisher) Direct() bool { return p.hasLinks() && !p.relayed }
 
+// reason says why Direct is false, or is empty.
+func (p *Publisher) reason() string {
+	switch {
+	case p.terms.ReadOnly:
+		return "read-only"
+	case p.terms.ViaNode:
+		return "messaging-rules"
+	case !p.hasLinks():
+		return "direct-limit"
+	case p.relayed:
+		return "rate-limit"
+	}
+	return ""
+}
+
 func (p *Publisher) hasLinks() bool {
 	return len(p.roster.peers.all) < p.directLimit && !p.terms.ReadOnly && !p.terms.ViaNode
 }

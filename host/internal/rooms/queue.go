@@ -117,6 +117,20 @@ func (q *Queue) changeIsNext() bool {
 	return kind == Joined || kind == Left
 }
 
+// count returns how many events Pop would return.
+func (q *Queue) count() (n int) {
+	for element := q.events.Front(); element != nil; element = element.Next() {
+		e := element.Value.(*queuedEvent)
+		if e.Kind != Message {
+			n++
+		}
+		for rest := e.Body; len(rest) > 0; n++ {
+			_, _, rest = roomwire.NextMessage(rest)
+		}
+	}
+	return n
+}
+
 // Pop returns the next event, if there is one.
 func (q *Queue) Pop() (Event, bool) {
 	front := q.events.Front()

@@ -1,4 +1,5 @@
 import type { HyrouteError } from "../base/errors.ts";
+import type { RoomStats } from "../base/room-stats.ts";
 import type { Layer, Port } from "../layers/port.ts";
 import { DestinationService } from "../layers/queues/destination-service.ts";
 import { isControlRequest } from "../layers/queues/requests.ts";
@@ -52,6 +53,12 @@ export class Layers {
   owner(code: number | undefined): Layer | undefined {
     if (code === packetCode) return this.rooms();
     return code === controlCode ? this.streams() : undefined;
+  }
+
+  stats(): { rooms: RoomStats[]; waiting: number } {
+    const rooms = this.#used.find((layer) => layer instanceof Rooms)?.stats() ?? [];
+    const prefetched = this.#used.find((layer) => layer instanceof DestinationService)?.waiting ?? 0;
+    return { rooms, waiting: rooms.reduce((sum, room) => sum + room.waiting, prefetched) };
   }
 
   /** Flushes and leaves. Undefined if there is nothing to wait for. */

@@ -2,6 +2,7 @@ import type { Carriers } from "../transport/carriers.ts";
 import { pairInUse } from "../transport/pair-in-use.ts";
 import type { Ask } from "./queries.ts";
 import type { Effect, Path } from "../base/lines.ts";
+import type { RoomStats } from "../base/room-stats.ts";
 
 // Loaded when somebody asks.
 
@@ -13,6 +14,9 @@ export interface RuntimeStats {
   readonly paths: readonly PathTaken[];
   /** Frames that could not be used. */
   readonly dropped: number;
+  readonly rooms?: readonly RoomStats[];
+  /** Messages and events that have arrived, and wait for a listener, a consumer or a room's handler. */
+  readonly waiting?: number;
 }
 
 /** Of one session: a peer, and a lane to it. */

@@ -160,6 +160,10 @@ export class QueueConsumer {
     this.#feed.items.stop();
   }
 
+  get waiting(): number {
+    return this.#prefetched.size;
+  }
+
   /** After `stop`: resolves when no handler is running. */
   get idle(): Promise<void> | undefined {
     return this.#handling.size > 0 ? this.#idle.promise : undefined;

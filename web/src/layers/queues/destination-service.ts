@@ -66,6 +66,11 @@ export class DestinationService implements Layer {
     });
   }
 
+  /** The deliveries that wait for a handler. */
+  get waiting(): number {
+    return [...this.#consumers].reduce((sum, consumer) => sum + consumer.waiting, 0);
+  }
+
   /** The fully qualified name. Throws `bad-address`. */
   address(kind: string, name: string): string {
     const result = typeof name === "string" ? qualify(kind, name) : { problem: "the name must be a string" };

@@ -76,6 +76,12 @@ export class EventQueue {
     return this.#items.size > 0;
   }
 
+  /** How many events no handler has had yet. */
+  get waiting(): number {
+    const count = (item: Item): number => (item.name === "message" ? item.reader.countMessages() : 1);
+    return [...this.#unread, ...this.#items].reduce((sum, item) => sum + count(item), 0);
+  }
+
   save(): SavedEvents {
     // Each instance tells of the host anew.
     const waiting = this.#items.size > Number(this.#latest.has("host"));

@@ -1,6 +1,7 @@
 import { deferred } from "../../base/async.ts";
 import type { Bytes } from "../../base/bytes.ts";
 import { HyrouteError, type Warning } from "../../base/errors.ts";
+import type { RoomStats } from "../../base/room-stats.ts";
 import type { Change, Endpoint, Incoming, Port, Receiver, TimeLimit } from "../port.ts";
 import type { Sequence } from "../sequence.ts";
 import { SocketFeed } from "../socket-feed.ts";
@@ -170,6 +171,12 @@ export class Membership {
   /** The first attempt to join has succeeded, and no service has restarted since. */
   get isUndisturbed(): boolean {
     return this.registration.isFirstAttempt && !this.#ownerChanged;
+  }
+
+  get stats(): RoomStats {
+    const { direct, reason } = this.publisher;
+    const members = this.roster.peers.size + 1;
+    return { name: this.#name, members, fanout: direct ? "direct" : "node", reason, waiting: this.events.waiting };
   }
 
   changed(): void {

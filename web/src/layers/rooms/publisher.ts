@@ -1,5 +1,6 @@
 import { type Deferred, deferred } from "../../base/async.ts";
 import type { HyrouteError } from "../../base/errors.ts";
+import type { RoomStats } from "../../base/room-stats.ts";
 import type { Port } from "../port.ts";
 import { Sequence, sharedBytes } from "../sequence.ts";
 import { sleep, slidingSleep, timeLeft } from "../waiting.ts";
@@ -101,6 +102,14 @@ export class Publisher {
   /** The number of the latest batch, unless senders are waiting with more. */
   get last(): number | undefined {
     return this.#log.unreached <= sendWindow / 8 ? this.#log.last : undefined;
+  }
+
+  /** Why `direct` is false. */
+  get reason(): RoomStats["reason"] {
+    if (this.#terms.readOnly) return "read-only";
+    if (this.#terms.viaNode) return "messaging-rules";
+    if (this.#roster.peers.size < this.#settings.directLimit) return this.#relayed ? "rate-limit" : undefined;
+    return this.#port.self().direct ? "direct-limit" : "no-webrtc";
   }
 
   get #unconfirmed(): boolean {

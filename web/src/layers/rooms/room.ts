@@ -2,6 +2,7 @@ import { type Bytes, utf8 } from "../../base/bytes.ts";
 import { HyrouteError } from "../../base/errors.ts";
 import { markRaw } from "../../base/frameworks.ts";
 import { badOption, defaultDeadline, duration } from "../../base/options.ts";
+import type { RoomStats } from "../../base/room-stats.ts";
 import { warnIfUnknown } from "../../base/unknown-names.ts";
 import { type Body, encodeValue, ownedBytes } from "../../base/value.ts";
 import { type Slot, setUp } from "../hibernation.ts";
@@ -94,6 +95,10 @@ export class Rooms implements Layer {
       const peer = membership.roster.datagramSender(runtime, datagram.tag);
       if (peer) membership.takeDatagram(peer, datagram.batches);
     }
+  }
+
+  stats(): RoomStats[] {
+    return [...this.#memberships.values()].filter(({ ended }) => !ended).map(({ stats }) => stats);
   }
 
   flush(limit: TimeLimit): Promise<unknown> {

@@ -266,6 +266,16 @@ export class Reader {
     return { form: head % 4, bytes: this.bytes(Math.floor(head / 4)) };
   }
 
+  /** Counts the messages that are left, and stays where it is. */
+  countMessages(): number {
+    let count = 0;
+    for (let at = this.#at; at < this.#bytes.length; count++) {
+      const [head, start] = readVarint(this.#bytes, at) ?? [0, Infinity];
+      at = start + Math.floor(head / 4);
+    }
+    return count;
+  }
+
   #fail(): never {
     this.#at = this.#bytes.length;
     throw new RangeError("malformed room packet");
