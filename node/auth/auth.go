@@ -68,6 +68,7 @@ func New(rules *Rules, o Options) *Authenticator {
 		logins: map[*Login]struct{}{}, runtimes: map[address.Address]*Login{}, accounts: map[accountKey]*account{},
 	}
 	a.pending = pendingTable{auth: a, sources: map[string]*pendingSource{}, remotes: map[string][]*PendingSocket{}}
+	a.presence.auth = a
 	a.logouts.auth = a
 	a.logouts.times = map[string]logout{}
 	rules.logouts = &a.logouts

@@ -15,8 +15,9 @@ type ConnectedClient struct {
 	Since   time.Time       // zero for a runtime at another node
 }
 
-// Connected returns the clients that Presence counts, and the anonymous ones, in no particular order.
-func (a *Authenticator) Connected() []ConnectedClient {
+// Clients returns the connections of all users, and the anonymous ones, in no particular order.
+func (p *Presence) Clients() []ConnectedClient {
+	a := p.auth
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	all := make([]ConnectedClient, 0, len(a.logins))

@@ -17,6 +17,8 @@ type Connection struct {
 // Presence tracks which users are connected: to this node in any protocol, or as runtimes to other nodes of its
 // cluster. Callers of the HTTP API and anonymous clients do not count. It is safe for concurrent use.
 type Presence struct {
+	auth *Authenticator
+
 	mu       sync.Mutex
 	users    map[string][]*Login
 	watchers map[*func(string)]struct{}

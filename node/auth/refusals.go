@@ -21,8 +21,8 @@ const (
 	RemovedSlow = "slow" // the client has not read what was sent to it
 )
 
-// ReportRefusal tells the observer that a client was refused. a may be nil.
-func (a *Authenticator) ReportRefusal(c Client, name, permission string) {
+// ReportRefusal tells the observer that a client was refused whose Login is not at hand. a may be nil.
+func ReportRefusal(a *Authenticator, c Client, name, permission string) {
 	if a == nil {
 		return
 	}
@@ -33,7 +33,7 @@ func (a *Authenticator) ReportRefusal(c Client, name, permission string) {
 
 // ReportRefusal tells the observer that this client was refused.
 func (l *Login) ReportRefusal(name, permission string) {
-	l.auth.ReportRefusal(l.client(), name, permission)
+	ReportRefusal(l.auth, l.client(), name, permission)
 }
 
 // ReportRemoval tells the observer that this client was removed. l may be nil.

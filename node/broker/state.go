@@ -108,7 +108,7 @@ func (b *Memory) Stats() Stats {
 }
 
 // VisitBacklogs calls visit for each consumer for which bytes wait: those that it holds, or all of a subscription that it
-// has to itself. visit runs under a queue's lock.
+// has to itself. visit runs under the broker's locks.
 func VisitBacklogs(b *Memory, visit func(guard Guard, bytes int)) {
 	for _, q := range b.tables().allQueues() {
 		q.visitBacklogs(visit)
@@ -116,6 +116,8 @@ func VisitBacklogs(b *Memory, visit func(guard Guard, bytes int)) {
 }
 
 func (q *queue) visitBacklogs(visit func(guard Guard, bytes int)) {
+	q.tables.mu.RLock()
+	defer q.tables.mu.RUnlock()
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	consumers := q.consumers.active()
@@ -125,7 +127,17 @@ func (q *queue) visitBacklogs(visit func(guard Guard, bytes int)) {
 			bytes = q.capacity.memory()
 		}
 		if bytes > 0 {
-			visit(c.options.Guard, bytes)
+			visit(c.anyGuard(), bytes)
 		}
 	}
+}
+
+// anyGuard returns the consumer's guard, or for an MQTT session, that of one of its filters. The broker's lock is held.
+func (c *consumer) anyGuard() Guard {
+	if c.options.Guard == nil {
+		for _, binding := range c.queue.bindings.all() {
+			return binding.Guard
+		}
+	}
+	return c.options.Guard
 }

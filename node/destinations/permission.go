@@ -43,7 +43,7 @@ func (r *Resolver) decide(u *User, a access) (only []string, ok bool) {
 func (r *Resolver) authorize(request *Request, res *Resolution) error {
 	_, ok := r.decide(request.User, access{request.Use, res.Destination, res.Pattern, res.Group != ""})
 	if !ok || res.Temporary && request.Use != Send && !mayConsumeTemporary(res.Name, request.Owner) {
-		r.report(request.User, request.Use, res.Destination)
+		report(r.Refusals, request.User, request.Use, res.Destination)
 		return refuse(address.NotAuthorized, string(request.Use))
 	}
 	return nil
@@ -114,7 +114,7 @@ func (g *Guard) Scope() *broker.Scope {
 // Check returns an *address.DestinationError if the client may receive nothing.
 func (g *Guard) Check() error {
 	if g.Scope() == nil {
-		g.resolver.report(g.client.User(), g.use, g.to)
+		report(g.resolver.Refusals, g.client.User(), g.use, g.to)
 		return refuse(address.NotAuthorized, string(g.use))
 	}
 	return nil

@@ -13,12 +13,13 @@ import (
 
 // Resolver resolves names to destinations and checks permissions. Its methods are safe for concurrent use.
 type Resolver struct {
+	// Refusals learns of the refusals of Resolve and Guard.Check. It may be nil, and must be set before those are called.
+	Refusals RefusalObserver
+
 	broker   broker.Broker
 	rules    atomic.Pointer[rules]
 	version  atomic.Uint64
 	creating sync.Mutex // held from checking that an address is missing until it is created
-
-	onRefusal func(Refusal) // may be nil
 }
 
 // New returns a Resolver with domain as an alias, and creates the configured addresses. Errors are a *ConfigError.
@@ -234,7 +235,7 @@ func (r *Resolver) locate(rules *rules, t *transport, request *Request) (Resolut
 		return res, nil
 	}
 	if reserved(res.Name, rules.syntax) && (request.Use == Send || res.Temporary) {
-		r.report(request.User, request.Use, res.Destination)
+		report(r.Refusals, request.User, request.Use, res.Destination)
 		return res, refuse(address.NotAuthorized, "reserved")
 	}
 	if r.meansQueueOfTopic(rules, request, res.Destination) {
@@ -363,7 +364,7 @@ func (r *Resolver) find(rules *rules, t *transport, request *Request, res Resolu
 	}
 	if by := r.refusers(rules, t, request, d); len(by) > 0 {
 		if slices.Contains(by, "permission") {
-			r.report(request.User, create, d)
+			report(r.Refusals, request.User, create, d)
 		}
 		return res, refuse(address.NoAutoCreate, strings.Join(by, ","))
 	}

@@ -38,15 +38,6 @@ func (r *Resolver) States(pattern string, user *User) (all []broker.State, err e
 	return all, nil
 }
 
-// MayBrowseAny reports whether States could return anything for a valid pattern and a user.
-func (r *Resolver) MayBrowseAny(user *User, pattern string) bool {
-	if pattern == "" {
-		return user == nil || slices.ContainsFunc(user.Rights, func(right Right) bool { return right.allows(Browse) })
-	}
-	wanted, _ := r.Read(Native, pattern)
-	return r.AllowsAny(user, Browse, wanted.Destination)
-}
-
 // AuthorizeTopics is Authorize for a subscription to these topics and patterns. A subscription without any, such as an
 // MQTT session without filters, may hold messages of any topic, and so needs the permission for all topics.
 func (r *Resolver) AuthorizeTopics(u *User, use Use, topics []string) error {

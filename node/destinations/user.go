@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -89,6 +90,15 @@ func (u *User) allows(use Use, d address.Destination, s address.Syntax) bool {
 		}
 	}
 	return false
+}
+
+// AllowsAny reports whether a user has a permission for some name that a pattern matches. A pattern without a type
+// stands for queues and topics.
+func (u *User) AllowsAny(use Use, pattern address.Destination, s address.Syntax) bool {
+	return u == nil || slices.ContainsFunc(u.Rights, func(right Right) bool {
+		typed := pattern.Routing == address.Unrouted || right.hasType(pattern.Routing)
+		return typed && right.allows(use) && broker.Overlaps(s, right.Pattern, pattern.Name)
+	})
 }
 
 // Allows reports whether a user has a permission for a destination or a whole pattern. A nil user has all permissions.

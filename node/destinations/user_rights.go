@@ -12,7 +12,6 @@ func (r *Resolver) UserTopic(id string) address.Destination {
 }
 
 // AllUsers returns the pattern that matches each UserTopic.
-func (r *Resolver) AllUsers() address.Destination {
-	s := r.Syntax()
+func AllUsers(s address.Syntax) address.Destination {
 	return Topic(usersWord + string(s.Separator) + string(s.One))
 }

@@ -238,7 +238,7 @@ func (r *request) serve() {
 			r.release()
 		}
 		if errors.Is(err, auth.ErrLoginRequired) && !r.releases() {
-			r.service.Auth.ReportRefusal(auth.Client{Protocol: destinations.Native}, r.At, auth.PermissionLogin)
+			auth.ReportRefusal(r.service.Auth, auth.Client{Protocol: destinations.Native}, r.At, auth.PermissionLogin)
 		}
 		r.refuse(err)
 		return

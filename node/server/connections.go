@@ -7,6 +7,7 @@ import (
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/connections"
+	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -18,7 +19,7 @@ func newDirectory(s *Server) *connections.Directory {
 		Rooms: func(runtime address.Address) int {
 			bytes := s.services.rooms.partitions().Backlog(runtime)
 			if q := s.owner.current.Load(); q != nil {
-				bytes += q.native.rooms.Backlog(runtime)
+				bytes += rooms.Backlog(q.native.rooms, runtime)
 			}
 			return bytes
 		},

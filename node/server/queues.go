@@ -10,7 +10,6 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/sleep"
-	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/drops"
@@ -66,9 +65,7 @@ func newQueues(domain string, settings *settings, shared Services) (_ *queues, e
 	q.services.Broker = q.broker
 	q.firstWebhooks = settings.webhooks
 	q.services.Resolver, err = destinations.New(domain, settings.Config, q.broker)
-	q.services.Resolver.OnRefusal(func(r destinations.Refusal) {
-		shared.Auth.ReportRefusal(auth.Client{User: r.User.ID()}, r.To.String(), string(r.Use))
-	})
+	q.services.Resolver.Refusals = resolverRefusals{shared.Auth}
 	q.logs = roomlog.New(roomlog.Options{
 		Retention: q.services.Resolver.RoomLog, Budget: shared.Budget, Broker: q.broker,
 	})

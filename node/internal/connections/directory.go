@@ -92,7 +92,7 @@ func (d *Directory) List(ctx context.Context, visible func(user string) bool, af
 	}
 	var later []keyed
 	page := Page{Connections: []Row{}}
-	all := d.sources.Auth.Connected()
+	all := d.sources.Auth.Presence().Clients()
 	for i := range all {
 		if !visible(all[i].User) {
 			continue
@@ -193,6 +193,6 @@ func (d *Directory) answer(_ *mesh.Peer, request []byte) []byte {
 	if err := json.Unmarshal(request, &ids); err != nil {
 		return nil
 	}
-	reply, _ := json.Marshal(d.measure(d.sources.Auth.Connected(), ids))
+	reply, _ := json.Marshal(d.measure(d.sources.Auth.Presence().Clients(), ids))
 	return reply
 }

@@ -60,7 +60,7 @@ func (s *Service) AdmitListing(login *auth.Login, pattern string) (f Filter, err
 }
 
 func (g *gate) whyNoRooms(user *destinations.User, topics address.Destination) string {
-	allows := func(use destinations.Use) bool { return g.resolver.AllowsAny(user, use, topics) }
+	allows := func(use destinations.Use) bool { return user.AllowsAny(use, topics, g.resolver.Syntax()) }
 	if allows(destinations.Observe) || allows(destinations.Send) && allows(destinations.Consume) {
 		return ""
 	}

@@ -95,12 +95,12 @@ func (c *Cluster) Stats() Stats {
 	return c.service.Load().Stats()
 }
 
-// Backlog is Service.Backlog for this node's partitions. c may be nil.
+// Backlog returns the bytes that wait for a runtime in this node's partitions. c may be nil.
 func (c *Cluster) Backlog(runtime address.Address) int {
 	if c == nil || c.service.Load() == nil {
 		return 0
 	}
-	return c.service.Load().Backlog(runtime)
+	return Backlog(c.service.Load(), runtime)
 }
 
 // Leave asks the coordinator to move this node's rooms to other nodes, and waits briefly for the move.

@@ -192,8 +192,8 @@ func (s *Service) Stats() Stats {
 	return Stats{len(s.rooms), len(s.members), bits.OnesCount64(uint64(all)), s.feeder.deliveries}
 }
 
-// Backlog returns the bytes that wait for a runtime's members.
-func (s *Service) Backlog(runtime address.Address) (bytes int) {
+// Backlog returns the bytes that wait for a runtime's members at a service.
+func Backlog(s *Service, runtime address.Address) (bytes int) {
 	s.locked(func() {
 		for _, m := range s.byRuntime[runtime.String()] {
 			bytes += m.feed.queued()

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"encoding/base64"
 	"fmt"
+	"slices"
 
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -23,15 +24,14 @@ func admitListing(c *call) *response {
 
 // whyNoUsers explains why the caller has a permission for no user at all. It is empty if there can be one.
 func (s *Service) whyNoUsers(c *call, use destinations.Use) string {
-	resolver := s.options.Queues.Resolver
+	syntax := s.options.Queues.Resolver.Syntax()
 	user := c.caller.login.User()
-	all := resolver.AllUsers()
-	if resolver.AllowsAny(user, use, all) {
+	all := destinations.AllUsers(syntax)
+	if user.AllowsAny(use, all, syntax) {
 		return ""
 	}
 	const format = "user %q needs the permission %s on the topic %s or on that of one user, which the pattern %c does " +
 		"not match%s"
-	syntax := resolver.Syntax()
 	return fmt.Sprintf(format, user.ID(), use, all.Name, syntax.Any, rightsHint(user, syntax))
 }
 
@@ -54,11 +54,12 @@ func (s *Service) visibleUsers(c *call) (visible func(user string) bool, refusal
 	}
 	resolver := s.options.Queues.Resolver
 	login := c.caller.login
+	allUsers := destinations.AllUsers(resolver.Syntax())
 	if why := s.whyNoUsers(c, destinations.Manage); why != "" {
-		login.ReportRefusal(resolver.AllUsers().Name, string(destinations.Manage))
+		login.ReportRefusal(allUsers.Name, string(destinations.Manage))
 		return nil, failure(403, "refused", "forbidden", "%s", why)
 	}
-	all := resolver.Allows(login.User(), destinations.Manage, resolver.AllUsers())
+	all := resolver.Allows(login.User(), destinations.Manage, allUsers)
 	return func(user string) bool {
 		return all || user != "" && resolver.Allows(login.User(), destinations.Manage, resolver.UserTopic(user))
 	}, nil
@@ -82,10 +83,20 @@ func (s *Service) listQueues(c *call) *response {
 	if answer.Next != nil {
 		body["next"] = base64.RawURLEncoding.EncodeToString(answer.Next)
 	}
-	if user := c.caller.login.User(); !s.options.Queues.Resolver.MayBrowseAny(user, pattern) {
+	if user := c.caller.login.User(); !mayBrowseAny(s.options.Queues.Resolver, user, pattern) {
 		body["warning"] = fmt.Sprintf("user %q has the permission browse for no such queue or topic", user.ID())
 	}
 	return jsonResponse(body)
+}
+
+// mayBrowseAny reports whether a user may browse anything that a valid pattern matches.
+func mayBrowseAny(resolver *destinations.Resolver, user *destinations.User, pattern string) bool {
+	if pattern == "" {
+		browses := func(right destinations.Right) bool { return right.Browse || right.Consume }
+		return user == nil || slices.ContainsFunc(user.Rights, browses)
+	}
+	wanted, _ := resolver.Read(destinations.Native, pattern)
+	return user.AllowsAny(destinations.Browse, wanted.Destination, resolver.Syntax())
 }
 
 // withWarning adds to a listing why the caller's permissions can never fill it, unless that is empty.

@@ -199,6 +199,12 @@ func TestUsersOfACluster(t *testing.T) {
 		eventually(t, want, func() bool { return admin.call("GET users", "").body == `{"users":[`+want+"]}\n" })
 	}
 	online(`{"user":"ann","connections":3}`)
+	nodes := map[string]bool{}
+	for _, row := range admin.connections("?user=ann").Connections {
+		nodes[row.Node] = true
+		equal(t, row.AgeMs > 0 && row.RoundTripMs > 0, true)
+	}
+	equal(t, len(nodes), 3)
 	admin.call("POST users/ann/send"+patient, "x").is(200, `"received":3`)
 	sites[away].Close()
 	online(`{"user":"ann","connections":2}`)

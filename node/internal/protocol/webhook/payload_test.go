@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
@@ -79,4 +80,19 @@ func TestSignature(t *testing.T) {
 	if got := all.sign("msg_1", "1700000000", []byte(`{"type":"é"}`)); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
+}
+
+func TestAValidTraceContextBecomesHTTPHeaders(t *testing.T) {
+	parent := "00-" + strings.Repeat("a", 32) + "-" + strings.Repeat("b", 16) + "-01"
+	withFixture(t, oneHook, always(200), func(b *fixture) {
+		for _, c := range []struct{ parent, state, want string }{
+			{parent, "a=1", parent + " a=1"}, {parent, "a\n", parent + " "}, {parent + "\n", "a=1", " "},
+		} {
+			headers := []broker.Header{{Key: "traceparent", Value: c.parent}, {Key: "tracestate", Value: c.state}}
+			b.post(jobs, broker.Message{Headers: headers})
+			requests := b.after(time.Second)
+			got := requests[len(requests)-1].Header
+			b.expect("the context", got.Get("traceparent")+" "+got.Get("tracestate"), c.want)
+		}
+	})
 }

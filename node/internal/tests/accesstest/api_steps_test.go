@@ -47,6 +47,8 @@ func (r *apiRun) step() {
 		if got, ok := r.list(k, "users", "&limit=5"); ok {
 			same(got, r.online(k))
 		}
+		r.listConnections(k, u)
+		r.listQueues(k)
 	case n < 82:
 		var got struct{ Received int }
 		want := statusIf(k.rights.permit(send, topic, u.topic()))
