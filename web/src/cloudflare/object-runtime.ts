@@ -220,7 +220,7 @@ export class ObjectRuntime {
       await this.#interrupt();
       throw error;
     }
-    await resources.finishStart();
+    await resources.finishStart(this.listening.active);
     idle.reviewListening();
     me.on("message", (message) => this.#application.onMessage(message));
     this.#started = true;

@@ -110,10 +110,11 @@ export class Resources implements Hibernation {
   }
 
   /** `onStart` has returned. Waits for the calls that it has begun, and ends what it has not set up again. */
-  async finishStart(): Promise<void> {
+  async finishStart(wasListening: boolean): Promise<void> {
     const { port } = this.#session().client;
     const end = Date.now() + setUpTime;
-    await pause(0);
+    // The pause would cost an ordinary wake two more commits.
+    if (wasListening || !this.#session().continues) await pause(0);
     while (this.#settingUp > 0 && !awaitsNode(port) && Date.now() < end) await pause(setUpCheck);
     this.#starting = false;
     for (const stored of this.#untaken()) this.#end(stored);
