@@ -3,6 +3,7 @@ import { now } from "./clock.ts";
 import type { Conversation } from "./conversation.ts";
 import { byId, make } from "./elements.ts";
 import type { Peer, Peers } from "./peers.ts";
+import { readable } from "./readable.ts";
 import { failure, milliseconds, pathName } from "./words.ts";
 
 const maxLength = 4000;
@@ -91,12 +92,4 @@ function badge(path: Path | undefined): HTMLElement {
 function describe(value: unknown): string {
   const plain = isTimed(value) ? value.text : readable("", value);
   return typeof plain === "string" ? plain : String(JSON.stringify(plain, readable));
-}
-
-/** Shows the values that JSON has no form for. */
-function readable(_key: string, value: unknown): unknown {
-  if (typeof value === "bigint") return String(value);
-  if (value instanceof Map || value instanceof Set) return [...value];
-  if (value instanceof Blob) return `${value.size} bytes`;
-  return value instanceof ArrayBuffer || ArrayBuffer.isView(value) ? `${value.byteLength} bytes` : value;
 }

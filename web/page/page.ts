@@ -9,6 +9,7 @@ import { DirectSwitch } from "./direct-switch.ts";
 import { byId, complain, copy } from "./elements.ts";
 import { logConnections } from "./event-log.ts";
 import { showMembers } from "./member-list.ts";
+import { connectToOwnNode } from "./own-node.ts";
 import { showPathControl } from "./path-control.ts";
 import { Peers } from "./peers.ts";
 import { defaultName, drawAvatar, type Profile, personOf } from "./profile.ts";
@@ -19,17 +20,8 @@ import { failure, serverState } from "./words.ts";
 
 const server = byId("server");
 
-/** Connects to a node, or to the one that served this page: that is believed whatever name it was reached by. */
-async function connectTo(node: string | null, options: ConnectOptions): Promise<Runtime> {
-  if (node !== null) return connect(node, options);
-  const own = new URL("ws", location.href);
-  try {
-    return await connect(own, options);
-  } catch (error) {
-    if (!(error instanceof HyrouteError) || error.code !== "other-domain") throw error;
-    const catalogue = await (await fetch(".well-known/protocolstub/default.json")).json();
-    return connect(own, { ...options, domain: catalogue.configuration.domain });
-  }
+function connectTo(node: string | null, options: ConnectOptions): Promise<Runtime> {
+  return node === null ? connectToOwnNode(location.href, options) : connect(node, options);
 }
 
 async function start(): Promise<void> {
@@ -62,10 +54,7 @@ function converse(me: Runtime, direct: DirectSwitch): void {
       shareCursors(room);
       room.on("message", (message) => message.latest !== cursorKey && chat.receive(message, !message.broadcast));
     },
-    (error: HyrouteError) => {
-      complain(`${error.message}. You can still write to a single address.`);
-      showInvitation(`${linkTo(roomName)}&to=${encodeURIComponent(me.address)}`);
-    },
+    (error: HyrouteError) => void showJoinFailure(me, error),
   );
   const chat: Chat = new Chat(me, peers, conversation, joined);
   const delivery = new DeliveryPanel(me, peers);
@@ -100,6 +89,25 @@ function join(me: Runtime): Promise<Room> {
     joining.then((room) => room.setState(state)).catch((error: HyrouteError) => complain(error.message));
   };
   return joining;
+}
+
+/** Offers single addresses in place of the room, but only to a visitor whom the node has admitted. */
+async function showJoinFailure(me: Runtime, error: HyrouteError): Promise<void> {
+  try {
+    await me.ready;
+  } catch (cause) {
+    const { code, message } = cause as HyrouteError;
+    complain(code === "unauthorized" ? `${message}. This demo cannot log in; use a node without logins.` : message);
+    if (code === "unauthorized" || code === "refused") disableWriting();
+    return;
+  }
+  complain(`${error.message}. You can still write to a single address, if the node's rules allow it.`);
+  showInvitation(`${linkTo(roomName)}&to=${encodeURIComponent(me.address)}`);
+}
+
+function disableWriting(): void {
+  for (const id of ["to", "text", "send", "attach"]) byId<HTMLInputElement>(id).disabled = true;
+  byId("messages").classList.add("refused");
 }
 
 function announce(room: Room, conversation: Conversation): void {

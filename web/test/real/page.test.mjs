@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { browser } from "./chromium.mjs";
 import { collect, sharedNode } from "./clients.mjs";
+import { loginConfig } from "./login-config.mjs";
 import { freePort, startNode } from "./message-node.mjs";
 
 const node = sharedNode();
@@ -276,3 +277,14 @@ function faint() {
     })
     .filter(([, ratio]) => ratio < 4.5);
 }
+
+test("a node with logins: only an admitted visitor is invited to write", async (t) => {
+  const page = await (await profile(t)).newPage();
+  for (const anonymous of [false, true]) {
+    const own = await startNode(await freePort(), "localhost", ["--config", loginConfig(t, { anonymous })]);
+    t.after(() => own.stop());
+    await page.goto(`http://localhost:${own.port}/`);
+    await shows(page, "trouble", anonymous ? "You can still write" : "This demo cannot log in");
+    assert.equal(await page.isEnabled("#send"), anonymous);
+  }
+});
