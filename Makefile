@@ -66,8 +66,8 @@ web/server/dist/index.js: web/$(installed) $(wildcard web/server/src/* web/serve
 	rm -rf web/server/dist
 	web/node_modules/.bin/tsc -p web/server/tsconfig.build.json
 
-run: build ## serve the demo page and a node on http://localhost:8080 (LISTEN=host:port, DATA=folder)
-	bin/hyroute serve --listen $(LISTEN) --data $(DATA)
+run: build ## serve the demo page, the console and a node on http://localhost:8080 (LISTEN=host:port, DATA=folder)
+	bin/hyroute serve --listen $(LISTEN) --data $(DATA) --console
 
 cluster: build ## run three nodes as one domain on ports 8081 to 8083, with their data in data/cluster
 	deploy/local-cluster

@@ -52,6 +52,9 @@ func newStaticFiles(files fs.FS, policy string) *staticFiles {
 	return &staticFiles{files: files, policy: policy, etags: map[string]cachedETag{}}
 }
 
+// FileServer serves files as a node serves Config.Web, with policy as their Content-Security-Policy.
+func FileServer(files fs.FS, policy string) http.Handler { return newStaticFiles(files, policy) }
+
 // ServeHTTP implements http.Handler.
 func (s *staticFiles) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !readOnly(w, r) {

@@ -1,4 +1,4 @@
-// Builds web/dist: the npm package and the demo page.
+// Builds web/dist: the npm package, the demo page and the console.
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import {
@@ -20,6 +20,8 @@ import { collectManual, linkMentions } from "./manual.mjs";
 
 const web = fileURLToPath(new URL(".", import.meta.url));
 const dist = join(web, "dist");
+// A node serves no hidden folder, so the console does not appear beside the demo page without --console.
+const consoleFolder = ".console";
 const module = join(web, "../bin/hyroute.wasm");
 const manifest = JSON.parse(readFileSync(join(web, "package.json"), "utf8"));
 // The dependencies use these only if they are installed.
@@ -175,11 +177,16 @@ async function buildForJest() {
   });
 }
 
-/** Bundles the demo page as an application would: each file but index.html has a hash in its name. */
-async function buildPage() {
+/**
+ * Bundles a page as an application would: each file but index.html has a hash in its name.
+ * @param {string} name the folder of the sources, and the name of the script and style sheet in it
+ * @param {{ template: string, outdir: string, splitting?: boolean }} options
+ */
+async function buildPage(name, { template, outdir, splitting }) {
+  mkdirSync(outdir, { recursive: true });
   const hash = createHash("sha256").update(readFileSync(module)).digest("hex");
   const hashedModule = `hyroute-${hash.slice(0, 16)}.wasm`;
-  copyFileSync(module, join(dist, hashedModule));
+  copyFileSync(module, join(outdir, hashedModule));
   /** @type {import("esbuild").Plugin} */
   const useHashedModule = {
     name: "use-hashed-module",
@@ -189,17 +196,20 @@ async function buildPage() {
         loader: "ts",
       })),
   };
+  const entryPoints = [`${name}/${name}.ts`, `${name}/${name}.css`];
   const { metafile } = await build({
     ...common,
+    outdir,
+    splitting,
     metafile: true,
-    entryPoints: ["page/page.ts", "page/page.css"],
+    entryPoints,
     entryNames: "[name]-[hash]",
     plugins: [keepImports, useHashedModule],
   });
-  let html = readFileSync(join(web, "../index.html"), "utf8").replace('"hyroute.wasm"', `"${hashedModule}"`);
+  let html = readFileSync(join(web, template), "utf8").replace('"hyroute.wasm"', `"${hashedModule}"`);
   for (const [output, { entryPoint }] of Object.entries(metafile.outputs))
-    if (entryPoint) html = html.replace(`"page${extname(output)}"`, `"${basename(output)}"`);
-  writeFileSync(join(dist, "index.html"), html);
+    if (entryPoints.includes(entryPoint)) html = html.replace(`"${name}${extname(output)}"`, `"${basename(output)}"`);
+  writeFileSync(join(outdir, "index.html"), html);
 }
 
 /**
@@ -243,7 +253,8 @@ function compress() {
   const cache = join(web, "node_modules/.cache/brotli");
   mkdirSync(cache, { recursive: true });
   const unused = new Set(readdirSync(cache));
-  for (const name of readdirSync(dist).filter((name) => /\.(js|css|html|wasm)$/.test(name))) {
+  const consoleFiles = readdirSync(join(dist, consoleFolder)).map((name) => join(consoleFolder, name));
+  for (const name of [...readdirSync(dist), ...consoleFiles].filter((name) => /\.(js|css|html|wasm)$/.test(name))) {
     const bytes = readFileSync(join(dist, name));
     const hash = createHash("sha256").update(bytes).digest("hex");
     const cached = join(cache, hash);
@@ -265,7 +276,11 @@ function compress() {
 rmSync(dist, { recursive: true, force: true });
 mkdirSync(dist);
 const library = await buildLibrary();
-await Promise.all([buildForJest(), buildPage()]);
+await Promise.all([
+  buildForJest(),
+  buildPage("page", { template: "../index.html", outdir: dist }),
+  buildPage("console", { template: "console/index.html", outdir: join(dist, consoleFolder), splitting: true }),
+]);
 copyFileSync(module, join(dist, "hyroute.wasm"));
 buildTypes();
 writeManual();

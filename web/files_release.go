@@ -11,7 +11,7 @@ import (
 	"io/fs"
 )
 
-//go:embed dist/*.html dist/*.css dist/*.js dist/*.wasm dist/*.br
+//go:embed dist/*.html dist/*.css dist/*.js dist/*.wasm dist/*.br dist/.console
 var embedded embed.FS
 
 // Files are the page and its files, or nil where they are not inside this program.

@@ -134,6 +134,12 @@ func startupLines(s *server.Server, config server.Config) (lines []string) {
 	if at := s.Addr(server.Metrics); at != nil {
 		lines = append(lines, "Metrics are at "+web+reachable(at)+"/metrics")
 	}
+	if config.Pprof {
+		lines = append(lines, "Profiles are at "+web+reachable(s.Addr(server.Metrics))+"/debug/pprof/")
+	}
+	if config.Console != nil {
+		lines = append(lines, "The console is at "+web+host+"/console/")
+	}
 	return lines
 }
 

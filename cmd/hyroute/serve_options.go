@@ -24,6 +24,9 @@ import (
 // builtPage is the directory in which `make build` puts the demo page.
 const builtPage = "web/dist"
 
+// consoleFolder is the console's directory in builtPage. It is hidden, so that it is not served with the demo page.
+const consoleFolder = ".console"
+
 // serveOptions holds the flags of serve, and converts them to a server.Config.
 type serveOptions struct {
 	server.Config
@@ -32,6 +35,7 @@ type serveOptions struct {
 	ice, proxies             []string
 	web, logFormat, logLevel string
 	noWeb, verbose, check    bool
+	console                  bool
 	logBuffer                *logbuffer.Buffer // nil: the log is written directly
 }
 
@@ -49,8 +53,10 @@ func (o *serveOptions) flags(c *cobra.Command) {
 	f.StringVar(&o.MQTT, "mqtt", "", "TCP `address` for MQTT, such as :1883 (WebSocket needs no flag)")
 	f.StringVar(&o.AMQP, "amqp", "", "TCP `address` for AMQP 1.0 and JMS, such as :5672 (WebSocket needs no flag)")
 	f.BoolVar(&o.API, "api", false, "serve the HTTP API for backends at /api/v1/ (docs/http-api.md)")
+	f.BoolVar(&o.console, "console", false, "serve a read-only console at /console/ (docs/console.md)")
 	f.StringVar(&o.Metrics, "metrics", "", "`address` for Prometheus metrics, such as 127.0.0.1:9090")
 	f.StringVar(&o.QueueMetrics, "queue-metrics", "", "report the depth of each queue that matches this `pattern`")
+	f.BoolVar(&o.Pprof, "pprof", false, "serve Go's profiles at /debug/pprof/ on the --metrics address")
 	f.StringVar(&o.PublicURL, "public-url", "",
 		"WebSocket `URL` as clients see it behind a proxy: wss://example.org/ws")
 	f.StringSliceVar(&o.proxies, "trusted-proxies", nil, "IP `addresses` or networks whose X-Forwarded-For is trusted")
@@ -79,6 +85,12 @@ func (o *serveOptions) config(log io.Writer) (server.Config, error) {
 	if err = cmp.Or(err, o.checkValues(), o.readICE(), o.readProxies(), o.openLog(log)); err != nil {
 		return server.Config{}, usageError{err}
 	}
+	if o.console {
+		o.Console, err = consoleFiles()
+		if err != nil {
+			return server.Config{}, err
+		}
+	}
 	if o.noWeb {
 		return o.Config, nil
 	}
@@ -98,6 +110,9 @@ func (o *serveOptions) checkValues() error {
 	}
 	if o.QueueMetrics != "" && o.Metrics == "" {
 		return errors.New("--queue-metrics needs --metrics")
+	}
+	if o.Pprof && o.Metrics == "" {
+		return errors.New("--pprof needs --metrics, the listener that serves the profiles")
 	}
 	if o.DrainDelay < 0 {
 		return fmt.Errorf("--drain-delay must not be negative, got %v", o.DrainDelay)
@@ -162,6 +177,16 @@ func (o *serveOptions) openLog(w io.Writer) error {
 		o.Logger = o.logBuffer.Logger(o.Logger)
 	}
 	return nil
+}
+
+// consoleFiles returns the files of the console, which come with the demo page whatever --web names.
+func consoleFiles() (fs.FS, error) {
+	files, err := pageFiles("")
+	if err != nil {
+		return nil, errors.New("--console: the console is not built into this binary; " +
+			"use a release or the binary of `make dist`, or start in a checkout after `make build`")
+	}
+	return fs.Sub(files, consoleFolder)
 }
 
 // pageFiles returns the files of the demo page and the WebAssembly module from folder. If folder is "", it returns the

@@ -32,7 +32,7 @@ func (s *Server) withAPI(running context.Context, next http.Handler) http.Handle
 		return forwarder.To(term)
 	}
 	return &httpapi.Front{
-		Enabled: s.ServesAPI, Owner: owner, Origins: s.config.Origins, Next: next,
+		Enabled: s.ServesAPI, Reads: s.config.Console != nil, Owner: owner, Origins: s.config.Origins, Next: next,
 		Auth: s.services.Auth, Budget: s.services.Budget,
 	}
 }

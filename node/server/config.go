@@ -51,6 +51,8 @@ type Config struct {
 	TrustedProxies []netip.Prefix   // proxies whose X-Forwarded-For header gives the client's address
 	Web            fs.FS            // static files; nil: none
 	API            bool             // serve the HTTP API at /api/v1/ (docs/http-api.md)
+	Console        fs.FS            // files to serve at /console/, with the API's GET routes (docs/console.md)
+	Pprof          bool             // serve Go's profiles at /debug/pprof/ on the Metrics listener
 	AllowUnsigned  bool             // admit runtimes without a key
 	OfflineAfter   time.Duration    // how long a silent runtime still counts as online; default: 40 s
 	RoomGrace      time.Duration    // how long a disconnected room member stays in the room; default: 4 s
@@ -72,6 +74,12 @@ func (c *Config) fill() error {
 	}
 	if c.RoomGrace < 0 {
 		return fmt.Errorf("--room-grace must not be negative, got %v", c.RoomGrace)
+	}
+	if c.Pprof && c.Metrics == "" {
+		return errors.New("server: Pprof needs Metrics, the listener that serves the profiles")
+	}
+	if err := c.checkConsole(); err != nil {
+		return err
 	}
 	listeners := map[string]string{HTTP: c.Listen, Metrics: c.Metrics, STUN: c.STUN, TURN: ""}
 	if c.TURN != nil {
@@ -151,6 +159,9 @@ func (c *Config) warnings(s *settings) (all []string) {
 	}
 	if beyondLoopback(c.Metrics) {
 		all = append(all, "the metrics listener is not on loopback and needs no login")
+	}
+	if c.Pprof && beyondLoopback(c.Metrics) {
+		all = append(all, "with --pprof, anyone who can reach the metrics listener can profile the node and slow it down")
 	}
 	if c.STUN == "" && c.TURN == nil && len(c.ICEServers) == 0 {
 		all = append(all, "no STUN server is set, so clients on different networks stay on the relay; add --stun or --ice")

@@ -308,10 +308,13 @@ func (s *Server) openQueues(ctx context.Context) (*queues, error) {
 }
 
 func (s *Server) acceptClients(ctx context.Context, gate *startupGate, limit int) {
-	clients := limitUpgrades(s.services.Auth, s.withAPI(ctx, s.workers.Handler(s.node)))
+	clients := limitUpgrades(s.services.Auth, s.withAPI(ctx, withConsole(s.config.Console, s.workers.Handler(s.node))))
 	s.handler = withHealth(s.Ready, behindProxies(s.config.TrustedProxies, clients))
 	metrics := http.NewServeMux()
 	metrics.Handle("GET /metrics", s.MetricsHandler())
+	if s.config.Pprof {
+		handleProfiles(metrics)
+	}
 	gate.open(s.services.Auth, map[string]http.Handler{HTTP: s.handler, Metrics: withHealth(s.Ready, metrics)})
 	for name, l := range s.listeners.tcp {
 		if name != HTTP && name != Metrics {

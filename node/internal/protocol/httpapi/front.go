@@ -32,6 +32,7 @@ type Owner interface {
 // A Front is the HTTP handler that accepts the calls arriving at one node, and passes them to the Owner.
 type Front struct {
 	Enabled func() bool
+	Reads   bool                        // serve the GET routes even while Enabled is false
 	Owner   func(context.Context) Owner // returns nil if no node serves the queues
 	Origins []string
 	Auth    *auth.Authenticator
@@ -41,7 +42,7 @@ type Front struct {
 
 // ServeHTTP implements http.Handler.
 func (f *Front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if !strings.HasPrefix(r.URL.Path, Prefix) || methodOf(r) == http.MethodGet && !f.Enabled() { // perhaps a static file
+	if !strings.HasPrefix(r.URL.Path, Prefix) || methodOf(r) == http.MethodGet && !f.serves(r) { // perhaps a static file
 		f.Next.ServeHTTP(w, r)
 		return
 	}
@@ -59,9 +60,14 @@ func (f *Front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	result.write(w, c, f.Budget)
 }
 
+// serves reports whether the API is on for the request's method.
+func (f *Front) serves(r *http.Request) bool {
+	return f.Enabled() || f.Reads && methodOf(r) == http.MethodGet
+}
+
 func (f *Front) answer(header http.Header, c *call) *response {
 	r := c.request
-	if !f.Enabled() {
+	if !f.serves(r) {
 		return failure(404, "not-found", "unsupported", "the HTTP API is off; start the node with --api")
 	}
 	if refusal := f.checkOrigin(header, r); refusal != nil {

@@ -1,0 +1,137 @@
+// The console: a page that shows what a node is doing. This file has the login and the navigation.
+import { byId, complain, setText } from "../page/elements.ts";
+import type { Connections, Queues } from "./answers.ts";
+import { Listing } from "./listing.ts";
+import { poll } from "./poll.ts";
+import { Session } from "./session.ts";
+import { Tail } from "./tail.ts";
+import { Trend } from "./trend.ts";
+import { views } from "./views.ts";
+
+const notAllowed = "You have no permission to see this.";
+const tokenInput = byId<HTMLInputElement>("token");
+const topicInput = byId<HTMLInputElement>("topic");
+const connections = new Trend("connections", "--direct");
+const backlog = new Trend("queues", "--relay");
+const tail = new Tail();
+let session: Session | undefined;
+let listing: Listing | undefined;
+
+function startSession(token: string): void {
+  endSession();
+  session = new Session(token, {
+    answered: showAnswer,
+    unauthorized: (text) => askForToken(token && `The node refused the token: ${text}`),
+  });
+  showState("waiting", "Connecting…", "");
+  showLogin(token === "");
+  showView();
+  pollTrends(session);
+}
+
+/** Forgets the token and everything that was read with it. */
+function endSession(): void {
+  session?.end();
+  session = undefined;
+  listing?.close();
+  tail.clear();
+  connections.clear("Loading…");
+  backlog.clear("Loading…");
+}
+
+function askForToken(problem: string): void {
+  endSession();
+  showState("bad", "Not logged in", problem);
+  showLogin(true);
+  byId("main").hidden = true;
+  byId("locked").hidden = false;
+  tokenInput.focus();
+}
+
+function showLogin(offered: boolean): void {
+  byId("login").hidden = !offered;
+  byId("logout").hidden = offered;
+}
+
+function showAnswer(problem: string): void {
+  byId("main").classList.toggle("stale", problem !== "");
+  if (problem) {
+    showState("waiting", "Reconnecting…", `${problem}. What you see may be out of date.`);
+    return;
+  }
+  showState("live", "Connected", "");
+  byId("main").hidden = false;
+  byId("locked").hidden = true;
+}
+
+function showState(state: "live" | "waiting" | "bad", text: string, problem: string): void {
+  byId("server").dataset.state = state;
+  setText(byId("server"), text);
+  if (byId("trouble").textContent !== problem) complain(problem); // a screen reader would repeat it
+}
+
+/** Opens the view that the URL's fragment names, such as #rooms or #members=lobby. */
+function showView(): void {
+  if (!session) return;
+  const [first] = new URLSearchParams(location.hash.slice(1));
+  const known = first && (first[0] === "tail" || views.has(first[0]));
+  const [name, subject] = known ? first : ["connections", ""];
+  const view = views.get(name);
+  const focusInTable = byId("rows").contains(document.activeElement);
+  listing?.close();
+  listing = view && new Listing(session, name, subject);
+  byId("listing").hidden = !view;
+  byId("tail").hidden = name !== "tail";
+  for (const link of byId("views").querySelectorAll("a")) {
+    const current = link.hash === `#${view?.parent ?? name}`;
+    link.classList.toggle("main", current);
+    link.setAttribute("aria-current", String(current));
+  }
+  if (focusInTable) byId("title").focus();
+}
+
+function pollTrends(session: Session): void {
+  void poll(session.signal, {
+    read: () => session.get<Connections>("connections", { limit: 1 }),
+    show: ({ total, complete }) => connections.add(total, complete),
+    refused: () => connections.clear(notAllowed),
+  });
+  void poll(session.signal, {
+    read: () => session.get<Queues>("queues", { limit: 1 }),
+    show: ({ waiting, warning }) => (warning ? backlog.clear(notAllowed) : backlog.add(waiting)),
+    refused: () => backlog.clear(notAllowed),
+  });
+}
+
+byId("login").onsubmit = (event) => {
+  event.preventDefault();
+  const token = tokenInput.value.replaceAll(/^\s*Bearer\s|\s/gi, "");
+  // `fetch` rejects other characters in a header as if the network had failed.
+  if (!/^[!-~]+$/.test(token)) {
+    tokenInput.setCustomValidity("A token has only ASCII letters, digits and punctuation.");
+    tokenInput.reportValidity();
+    return;
+  }
+  tokenInput.value = "";
+  startSession(token);
+  byId("logout").focus();
+};
+tokenInput.oninput = () => tokenInput.setCustomValidity("");
+byId("logout").onclick = () => {
+  history.replaceState(null, "", location.pathname);
+  topicInput.value = "";
+  startSession("");
+  tokenInput.focus();
+};
+byId("follow").onsubmit = (event) => {
+  event.preventDefault();
+  if (session) void tail.follow(topicInput.value.trim(), session.token);
+};
+byId("stop").onclick = () => tail.stop();
+addEventListener("hashchange", showView);
+// The browser's back button can restore a page with its memory, which must not bring the token back.
+addEventListener("pagehide", endSession);
+addEventListener("pageshow", ({ persisted }) => {
+  if (persisted) startSession("");
+});
+startSession("");

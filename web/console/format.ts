@@ -1,0 +1,46 @@
+import { readable } from "../page/readable.ts";
+
+const maxLength = 1000;
+
+export function count(value: number): string {
+  return value.toLocaleString("en");
+}
+
+export function age(milliseconds: number): string {
+  const seconds = Math.floor(milliseconds / 1000);
+  const minutes = Math.floor(seconds / 60);
+  const hours = Math.floor(minutes / 60);
+  if (seconds < 120) return `${seconds} s`;
+  if (minutes < 120) return `${minutes} min`;
+  return hours < 48 ? `${hours} h` : `${Math.floor(hours / 24)} days`;
+}
+
+export function dateTime(time: string | undefined): string {
+  return time ? new Date(time).toLocaleString() : "";
+}
+
+/** The beginning of a value, as text. */
+export function preview(value: unknown): string {
+  const text = textOf(value);
+  if (text.length <= maxLength) return text;
+  // A mere slice would keep the whole text in memory.
+  return [...text.slice(0, maxLength), "…"].join("");
+}
+
+function textOf(value: unknown): string {
+  if (typeof value === "string") return value;
+  if (value instanceof Uint8Array) return textOfBytes(value);
+  try {
+    return JSON.stringify(value, readable) ?? "";
+  } catch {
+    return "(nested too deeply to show)";
+  }
+}
+
+/** MQTT and STOMP clients often send text without a content type, so bytes that look like text are shown as such. */
+function textOfBytes(bytes: Uint8Array): string {
+  const text = new TextDecoder().decode(bytes.subarray(0, 4 * maxLength + 4), { stream: true });
+  if (text && !/\ufffd|[^\P{Cc}\s]/u.test(text)) return text;
+  const hex = Array.from(bytes.subarray(0, 32), (byte) => byte.toString(16).padStart(2, "0"));
+  return `${count(bytes.length)} bytes: ${hex.join(" ")}${hex.length < bytes.length ? " …" : ""}`;
+}

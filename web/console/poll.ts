@@ -1,0 +1,38 @@
+import { Refusal } from "./session.ts";
+
+const interval = 2000;
+
+export interface Poll<Result> {
+  read(): Promise<Result>;
+  show(result: Result): void;
+  refused(text: string): void;
+  /** Ends the polling after the first result. */
+  once?: boolean;
+}
+
+/**
+ * Reads and shows a result repeatedly while the page is visible, until the signal aborts. A refusal ends the polling,
+ * because each repeat would add to the node's log of refusals.
+ */
+export async function poll<Result>(signal: AbortSignal, task: Poll<Result>): Promise<void> {
+  for (;;) {
+    await visible();
+    if (signal.aborted) return;
+    const [outcome] = await Promise.allSettled([task.read()]);
+    if (signal.aborted) return;
+    if (outcome.status === "fulfilled") {
+      task.show(outcome.value);
+      if (task.once) return;
+    } else if (outcome.reason instanceof Refusal) {
+      task.refused(outcome.reason.message);
+      return;
+    }
+    await new Promise((resolve) => setTimeout(resolve, interval));
+  }
+}
+
+async function visible(): Promise<void> {
+  while (document.hidden) {
+    await new Promise((resolve) => document.addEventListener("visibilitychange", resolve, { once: true }));
+  }
+}

@@ -1,0 +1,64 @@
+const requestTimeout = 60_000;
+
+/** The node's own URL, which may have a proxy's prefix. */
+export const root: URL = new URL("..", location.origin + location.pathname);
+
+/** The parameters of a call. Empty ones are left out. */
+export type Query = Record<string, string | number>;
+
+/** An answer of the node that a repeated call would get again. */
+export class Refusal extends Error {}
+
+export interface SessionEvents {
+  /** A call has ended. `problem` says why the node could not serve it, and is empty if it could. */
+  answered(problem: string): void;
+  unauthorized(text: string): void;
+}
+
+/** The use of one token, or of none. Everything that was read with the token ends with the session's signal. */
+export class Session {
+  readonly token: string;
+  readonly #events: SessionEvents;
+  readonly #ended = new AbortController();
+  readonly signal: AbortSignal = this.#ended.signal;
+
+  constructor(token: string, events: SessionEvents) {
+    this.token = token;
+    this.#events = events;
+  }
+
+  end(): void {
+    this.#ended.abort();
+  }
+
+  /** Reads a route of the HTTP API. Rejects with a `Refusal`, or with another error if a later call may succeed. */
+  async get<Body>(route: string, query: Query = {}): Promise<Body> {
+    const { status, body } = await this.#fetch(route, query);
+    this.signal.throwIfAborted();
+    const text = body?.text ?? (status ? `Unexpected answer with status ${status}` : "The node cannot be reached");
+    if (status === 401) {
+      this.#events.unauthorized(text);
+      throw new Refusal(text);
+    }
+    const temporary = !body || status === 429 || status >= 500;
+    this.#events.answered(temporary ? text : "");
+    if (temporary) throw new Error(text);
+    if (status !== 200) throw new Refusal(text);
+    return body as Body;
+  }
+
+  /** The status is 0 without an answer. The body is missing if it is not JSON, as on a proxy's error page. */
+  async #fetch(route: string, query: Query): Promise<{ status: number; body?: { text?: string } }> {
+    const url = new URL(`api/v1/${route}`, root);
+    for (const [name, value] of Object.entries(query)) {
+      if (value !== "") url.searchParams.set(name, String(value));
+    }
+    const headers: HeadersInit = this.token ? { Authorization: `Bearer ${this.token}` } : {};
+    try {
+      const response = await fetch(url, { headers, cache: "no-store", signal: AbortSignal.timeout(requestTimeout) });
+      return { status: response.status, body: await response.json().catch(() => undefined) };
+    } catch {
+      return { status: 0 };
+    }
+  }
+}

@@ -1,0 +1,71 @@
+import { make, setText } from "../page/elements.ts";
+
+/** A column's heading, and the class of its cells. */
+export type Column = [heading: string, style?: "number" | "short" | "code"];
+
+export interface Row {
+  /** Identifies the row from one update to the next. */
+  key: string;
+  cells: (string | undefined)[];
+  /** Where the first cell leads. */
+  link?: string;
+}
+
+/** A table of plain text. It is updated in place, so that the keyboard's focus and a selection stay. */
+export class Table {
+  readonly #columns: Column[];
+  readonly #headings: HTMLElement[];
+  readonly #body: HTMLTableSectionElement;
+  #elements = new Map<string, HTMLTableRowElement>();
+
+  constructor(table: HTMLTableElement, columns: Column[]) {
+    table.replaceChildren();
+    this.#columns = columns;
+    this.#headings = columns.map(([heading, style]) => make("th", style, heading));
+    const head = table.createTHead().insertRow();
+    head.append(...this.#headings);
+    this.#body = table.createTBody();
+    this.show([]);
+  }
+
+  /** Shows these rows, without the columns that are empty in all of them. */
+  show(rows: Row[]): void {
+    const used = this.#columns.map((_, i) => rows.some(({ cells }) => cells[i]));
+    for (const [i, heading] of this.#headings.entries()) heading.hidden = !used[i];
+    this.#arrange(rows);
+    for (const { key, cells } of rows) {
+      for (const cell of this.#elements.get(key)!.cells) {
+        cell.hidden = !used[cell.cellIndex];
+        setText(cell.querySelector("a") ?? cell, cells[cell.cellIndex] ?? "");
+      }
+    }
+  }
+
+  #arrange(rows: Row[]): void {
+    const previous = this.#elements;
+    this.#elements = new Map(rows.map((row) => [row.key, previous.get(row.key) ?? this.#create(row)]));
+    for (const [key, element] of previous) {
+      if (!this.#elements.has(key)) element.remove();
+    }
+    let next = this.#body.firstChild;
+    for (const element of this.#elements.values()) {
+      if (element === next) next = element.nextSibling;
+      else this.#body.insertBefore(element, next);
+    }
+  }
+
+  #create({ link }: Row): HTMLTableRowElement {
+    const element = make("tr");
+    for (const [heading, style] of this.#columns) {
+      const cell = make("td", style);
+      cell.dataset.heading = heading;
+      element.append(cell);
+    }
+    if (link) {
+      const anchor = make("a");
+      anchor.href = link;
+      element.cells[0]!.append(anchor);
+    }
+    return element;
+  }
+}

@@ -1,0 +1,264 @@
+// The console, in Chromium and Firefox. The browsers share each test's nodes, which keeps the tests short.
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import { after, before, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { freeAddress } from "../../../internal/testbed/launcher.mjs";
+import { escapePattern } from "../../dist/hyroute-node.js";
+import { root } from "../corpus.mjs";
+import { browser } from "./chromium.mjs";
+import { open } from "./clients.mjs";
+import { ConsoleTab } from "./console-tab.mjs";
+import { durableNode } from "./durable-node.mjs";
+import { firefox as startFirefox } from "./firefox.mjs";
+import { loginConfig, sign } from "./login-config.mjs";
+import { freePort, startNode } from "./message-node.mjs";
+
+process.chdir(root); // where a binary without built-in pages finds the console
+
+const markup = `<img src=x onerror="alert(1)"></td>&amp;%41`;
+let chromium;
+let firefox;
+before(async () => {
+  firefox = startFirefox();
+  chromium = await browser();
+});
+after(() => Promise.all([chromium.close(), firefox.close()]));
+
+const urlOf = (node, path = "/console/") => new URL(path, node.url.replace("ws:", "http:")).href;
+
+/** Opens the console in both browsers. Returns a function that runs steps in both, and checks for faults. */
+async function visit(t, node) {
+  const page = await chromium.newPage();
+  await page.goto(urlOf(node));
+  const tabs = [page, await firefox.open(urlOf(node))].map((page) => new ConsoleTab(page));
+  for (const tab of tabs) {
+    t.after(() => tab.page.close());
+    await tab.watch();
+  }
+  return async (steps) => {
+    await Promise.all(tabs.map(steps));
+    for (const { page } of tabs) assert.deepEqual(await page.evaluate(() => faults), []);
+  };
+}
+
+/** Gives a tenant a user, a room, a log, a queue and a subscription, with markup in each name and value. */
+async function addTenant(t, node, org) {
+  const name = `${org}.${markup}`;
+  const all = { send: true, consume: true, browse: true, manage: true, createAddress: true };
+  const patterns = [`${org}.#`, `rooms.${org}.#`, `$users.${escapePattern(name)}`];
+  const claims = { sub: name, rights: patterns.map((pattern) => ({ pattern, ...all })) };
+  const me = await open(t, node.url, { token: sign(claims) });
+  const room = await me.join(name, { state: `state of ${name}` });
+  const log = await room.openLog();
+  await log.append(`entry of ${name}`);
+  await me.queue(name).send("job");
+  const subscriber = await me.topic(`${org}.news`).subscribe(() => {}, { durable: name });
+  await subscriber.close();
+  await me.topic(`${org}.news`).publish("news");
+  return { org, name, claims, publish: () => me.topic(name).publish(`message of ${name}`) };
+}
+
+test("two tenants see only their own, markup stays text, and the token is kept nowhere", async (t) => {
+  const node = await durableNode(t, ["--console", "--config", loginConfig(t)]);
+  const tenants = [await addTenant(t, node, "acme"), await addTenant(t, node, "globex")];
+  const inBoth = await visit(t, node);
+  for (const [own, other] of [tenants, tenants.toReversed()]) {
+    const { name } = own;
+    const token = sign(own.claims);
+    const showsOnlyOwn = async (tab, text) => {
+      await tab.shows("td", text);
+      assert.ok(!(await tab.text()).includes(other.org));
+      assert.equal(await tab.page.evaluate(() => document.images.length), 0);
+    };
+    await inBoth(async (tab) => {
+      await tab.shows("#locked", "needs a token");
+      await tab.enter("token", token);
+      await showsOnlyOwn(tab, name);
+      await tab.shows("#connections-total", "1");
+      await tab.shows("#queues-total", "2");
+      for (const [view, detail] of Object.entries({ Rooms: "state", Logs: "entry" })) {
+        await tab.click(view);
+        await showsOnlyOwn(tab, name);
+        await tab.click(name);
+        await showsOnlyOwn(tab, `${detail} of ${name}`);
+      }
+      await tab.click("Queues");
+      await showsOnlyOwn(tab, `queue:///${own.org}.`);
+      await tab.shows("tr", `topic:///${own.org}.news`, name);
+    });
+    await inBoth((tab) => tab.follow("#"));
+    await other.publish();
+    await own.publish();
+    await inBoth(async (tab) => {
+      await showsOnlyOwn(tab, `message of ${name}`);
+      const { stored, shown } = await tab.page.evaluate(async () => ({
+        stored: [localStorage.length, sessionStorage.length, document.cookie, await indexedDB.databases()],
+        shown: [location.href, document.getElementById("token").value, ...performance.getEntries().map((e) => e.name)],
+      }));
+      assert.deepEqual(stored, [0, 0, "", []]);
+      assert.ok(!shown.join().includes(token));
+      await tab.page.evaluate((room) => location.assign(`#members=${encodeURIComponent(room)}`), other.name);
+      await tab.shows("#notice", "permission");
+      await tab.click("Forget token");
+      assert.doesNotMatch(await tab.text(), /acme|globex/);
+    });
+  }
+});
+
+test("an expired token empties the page, and a token without rights is told so", async (t) => {
+  const node = await durableNode(t, ["--console", "--config", loginConfig(t)]);
+  const { name, claims } = await addTenant(t, node, "acme");
+  const inBoth = await visit(t, node);
+  await inBoth(async (tab) => {
+    await tab.page.evaluate(() => {
+      const rows = document.getElementById("rows");
+      const note = () => {
+        globalThis.hadRows ||= rows.textContent.includes("acme");
+      };
+      new MutationObserver(note).observe(rows, { childList: true, subtree: true });
+    });
+    // On a busy computer, a token can expire before it has shown anything.
+    for (let seconds = 1; !(await tab.page.evaluate(() => globalThis.hadRows)); seconds *= 2) {
+      await tab.enter("token", sign(claims, seconds));
+      await tab.shows("#trouble", "expired");
+    }
+    assert.doesNotMatch(await tab.text(), /acme/);
+    await tab.enter("token", sign(claims));
+    await tab.shows("td", name);
+    await tab.click("Forget token");
+    await tab.enter("token", sign({ sub: "nobody" }));
+    await tab.shows("#notice", "manage");
+    await tab.click("Queues");
+    await tab.shows("#notice", "browse");
+  });
+});
+
+test("the lists and the tail continue after a restart", async (t) => {
+  const node = await durableNode(t, ["--console"]);
+  const inBoth = await visit(t, node);
+  await inBoth(async (tab) => {
+    await tab.click("Tail");
+    await tab.enter("topic", "news::audit");
+    await tab.shows("#tail-notice", "only reads");
+    await tab.follow("news");
+    await tab.click("Queues");
+  });
+  await node.kill();
+  await inBoth((tab) => tab.shows("#trouble", "cannot be reached"));
+  await node.start();
+  const me = await open(t, node.url);
+  await me.queue("later").send("job");
+  await inBoth(async (tab) => {
+    await tab.shows("td", "queue:///later");
+    await tab.shows("#server", "Connected");
+    await tab.click("Tail");
+    await tab.shows("#tail-notice", "may have missed");
+  });
+  await Promise.all(Array.from({ length: 250 }, (_, i) => me.topic("news").publish(i)));
+  for (const value of [new Map([["big", 1n]]), Uint8Array.of(0, 255), Buffer.from("21 °C"), "x".repeat(100_000)]) {
+    await me.topic("news").publish(value);
+  }
+  await inBoth(async (tab) => {
+    await tab.shows("#messages", '[["big","1"]]', "2 bytes: 00 ff", "21 °C", "x…");
+    assert.equal(await tab.page.evaluate(() => document.querySelectorAll("#messages tbody tr").length), 200);
+  });
+});
+
+test("one node shows a whole cluster, also after the queue owner has left", async (t) => {
+  const routes = [await freeAddress(), await freeAddress(), await freeAddress()];
+  const shared = [
+    "--console",
+    "--metrics",
+    "127.0.0.1:0",
+    "--cluster",
+    routes.join(),
+    "--cluster-secret",
+    randomUUID(),
+  ];
+  const nodes = await Promise.all(routes.map((route) => durableNode(t, [...shared, "--cluster-listen", route])));
+  const clients = new Map();
+  let owner;
+  for (const node of nodes) {
+    while (!(await fetch(urlOf(node, "/readyz"))).ok) await sleep(50);
+    const me = await open(t, node.url);
+    clients.set(node, me);
+    await me.join("lobby");
+    const [, metrics] = await node.prints(/^Metrics are at (\S+)\n/m);
+    if (/^hyroute_queue_owner 1/m.test(await (await fetch(metrics)).text())) owner = node;
+  }
+  const [near, far] = nodes.filter((node) => node !== owner);
+  const inBoth = await visit(t, near);
+  await inBoth(async (tab) => {
+    await tab.shows("#rows", "Node", ...[...clients.values()].map(({ url }) => url));
+    await tab.click("Rooms");
+    await tab.click("lobby");
+    await tab.shows("#range", "1 to 3 of 3");
+    await tab.follow("news");
+  });
+  await clients.get(far).topic("news").publish("from another node");
+  await inBoth(async (tab) => {
+    await tab.shows("td", "from another node");
+    await tab.click("Queues");
+  });
+  await clients.get(owner).close();
+  await owner.stop();
+  await clients.get(far).queue("later").send("job", { deadline: Infinity });
+  await inBoth((tab) => tab.shows("td", "queue:///later"));
+  for (const me of clients.values()) await me.close();
+});
+
+test("the console fits a phone, works by keyboard, and makes no call while it is hidden", async (t) => {
+  const node = await durableNode(t, ["--console"]);
+  const me = await open(t, node.url);
+  const long = "z".repeat(150);
+  await Promise.all([...Array(50).keys(), long].map((name) => me.join(String(name))));
+  const page = await chromium.newPage({ viewport: { width: 320, height: 640 } });
+  t.after(() => page.close());
+  const tab = new ConsoleTab(page);
+  const focused = () => page.evaluate(() => document.activeElement.textContent);
+  const tabTo = async (text) => {
+    await tab.shows("a, button", text);
+    for (let presses = 0; (await focused()) !== text; presses++) {
+      assert.ok(presses < 10, `Tab does not reach ${text}`);
+      await page.keyboard.press("Tab");
+    }
+  };
+  await page.clock.install();
+  await page.goto(urlOf(node));
+  for (const text of ["Rooms", "Next"]) {
+    await tabTo(text);
+    await page.keyboard.press("Enter");
+  }
+  await tabTo(long);
+  await me.join("y");
+  await tab.shows("#range", "51 to 52");
+  await page.keyboard.press("Enter");
+  await tab.shows("td", me.address);
+  assert.equal(await focused(), `Members of ${long}`);
+  assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 320);
+
+  await page.evaluate(() => {
+    Object.defineProperty(document, "hidden", { value: true, configurable: true }); // Playwright keeps pages visible
+    const original = fetch;
+    globalThis.calls = 0;
+    globalThis.fetch = (...parameters) => {
+      globalThis.calls++;
+      return original(...parameters);
+    };
+  });
+  await (await open(t, node.url)).join(long);
+  await page.clock.runFor(30_000);
+  assert.equal(await page.evaluate(() => calls), 0);
+  await page.evaluate(() => {
+    delete document.hidden;
+    document.dispatchEvent(new Event("visibilitychange"));
+  });
+  await tab.shows("#range", "1 to 2 of 2");
+});
+
+test("the demo page's folder does not serve the console without --console", async (t) => {
+  const node = await startNode(await freePort());
+  t.after(() => node.stop());
+  for (const path of ["/console/", "/.console/"]) assert.equal((await fetch(urlOf(node, path))).status, 404);
+});
