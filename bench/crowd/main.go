@@ -9,7 +9,8 @@
 // and cluster, which choose the server; pause and kill, which interrupt it; and page, which adds a Chromium page.
 //
 // The option rate=N replaces the rare messages by N a second to each topic or room. size=N sets the size of the rooms,
-// and memory keeps logs without --data.
+// and memory keeps logs without --data. The option console measures only the console, and needs
+// -hyroute ../dist/hyroute.
 package main
 
 import (
@@ -61,7 +62,7 @@ func (p *plan) addOption(option string) error {
 		p.rate = number
 	case name == "size" && number > 1:
 		p.roomSize = number
-	case slices.Contains([]string{"centrifugo", "cluster", "memory", "pause", "kill", "page"}, option):
+	case slices.Contains([]string{"centrifugo", "cluster", "memory", "pause", "kill", "page", "console"}, option):
 		p.options = append(p.options, option)
 	default:
 		return fmt.Errorf("unknown option %q", option)
@@ -86,8 +87,8 @@ func readPlan(text string) (p plan, err error) {
 	if err != nil || p.clients <= 0 || p.clients%p.roomSize != 0 || (p.each <= 0) != (p.job == "name") {
 		return p, errors.New("CLIENTS must be a multiple of the size, and EACH must be 0 for the job name only")
 	}
-	if p.rate > 0 && (p.job == "name" || p.has("pause") || p.has("kill") || p.has("page")) {
-		return p, errors.New("rate needs topics or rooms, without pause, kill and page")
+	if p.rate > 0 && (p.job == "name" || p.has("pause") || p.has("kill") || p.has("page") || p.has("console")) {
+		return p, errors.New("rate needs topics or rooms, without pause, kill, page and console")
 	}
 	if p.has("centrifugo") && (p.job != "topic" && p.job != "inbox" || len(p.options) > 1) {
 		return p, errors.New("centrifugo runs the jobs topic and inbox, without other options")

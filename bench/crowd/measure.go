@@ -32,6 +32,9 @@ func measure(ctx context.Context, c *crowd) error {
 	if err := measureArrivals(ctx, c); err != nil {
 		return err
 	}
+	if c.has("console") {
+		return measureConsole(ctx, c)
+	}
 	if c.rate > 0 {
 		return measureBusy(c)
 	}

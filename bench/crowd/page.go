@@ -39,16 +39,7 @@ func (p *page) open(ctx context.Context, c *crowd) error {
 	go p.forward(proxy, c.site.addresses[0])
 	files := httptest.NewServer(http.FileServer(http.Dir("../web/dist")))
 	p.closers = append(p.closers, proxy, files.Config)
-	program, err := chromium.Find()
-	if err != nil {
-		return err
-	}
-	browser, err := chromium.Start(exec.CommandContext(ctx, program))
-	if err != nil {
-		return err
-	}
-	p.closers = append(p.closers, browser)
-	tab, err := browser.NewPage(ctx, io.Discard)
+	tab, err := p.startBrowser(ctx)
 	if err != nil {
 		return err
 	}
@@ -60,6 +51,20 @@ func (p *page) open(ctx context.Context, c *crowd) error {
 		names[index], _ = c.channel(0, index)
 	}
 	return tab.Call(ctx, "("+pageProgram+")", nil, "ws://"+proxy.Addr().String()+"/ws", c.job, names)
+}
+
+// startBrowser returns an empty tab in a new Chromium.
+func (p *page) startBrowser(ctx context.Context) (*chromium.Page, error) {
+	program, err := chromium.Find()
+	if err != nil {
+		return nil, err
+	}
+	browser, err := chromium.Start(exec.CommandContext(ctx, program))
+	if err != nil {
+		return nil, err
+	}
+	p.closers = append(p.closers, browser)
+	return browser.NewPage(ctx, io.Discard)
 }
 
 func (p *page) forward(proxy net.Listener, node string) {

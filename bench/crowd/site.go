@@ -45,6 +45,9 @@ func (s *site) start(ctx context.Context, p plan) error {
 		if p.job == "logs" && !p.has("memory") || count > 1 {
 			n.Args = append(n.Args, "--data", "data")
 		}
+		if p.has("console") {
+			n.Args = append(n.Args, "--console")
+		}
 		if count > 1 {
 			n.Args = append(n.Args, "--cluster", strings.Join(routes, ","), "--cluster-listen", routes[i],
 				"--cluster-secret", secret)

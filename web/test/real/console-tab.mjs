@@ -27,10 +27,10 @@ export class ConsoleTab {
   async shows(selector, ...texts) {
     const check = async ({ selector, texts }) =>
       [...document.querySelectorAll(selector)].some(
-        (element) => element.checkVisibility() && texts.every((text) => element.innerText.includes(text)),
+        (element) => element.checkVisibility() && texts.every((text) => element.textContent.includes(text)),
       );
     await poll(this.page, check, { selector, texts }).catch(async (error) => {
-      assert.fail(`${error.message}\n${await this.page.evaluate(() => document.body.innerText)}`);
+      assert.fail(`${error.message}\n${await this.text()}`);
     });
   }
 

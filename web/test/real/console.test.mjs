@@ -190,7 +190,8 @@ test("one node shows a whole cluster, also after the queue owner has left", asyn
   const [near, far] = nodes.filter((node) => node !== owner);
   const inBoth = await visit(t, near);
   await inBoth(async (tab) => {
-    await tab.shows("#rows", "Node", ...[...clients.values()].map(({ url }) => url));
+    await tab.shows("th", "Node");
+    await tab.shows("#rows", ...[...clients.values()].map(({ url }) => url));
     await tab.click("Rooms");
     await tab.click("lobby");
     await tab.shows("#range", "1 to 3 of 3");
