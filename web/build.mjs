@@ -180,9 +180,9 @@ async function buildForJest() {
 /**
  * Bundles a page as an application would: each file but index.html has a hash in its name.
  * @param {string} name the folder of the sources, and the name of the script and style sheet in it
- * @param {{ template: string, outdir: string, splitting?: boolean }} options
+ * @param {{ template: string, outdir: string, splitting?: boolean, plugins?: import("esbuild").Plugin[] }} options
  */
-async function buildPage(name, { template, outdir, splitting }) {
+async function buildPage(name, { template, outdir, splitting, plugins = [] }) {
   mkdirSync(outdir, { recursive: true });
   const hash = createHash("sha256").update(readFileSync(module)).digest("hex");
   const hashedModule = `hyroute-${hash.slice(0, 16)}.wasm`;
@@ -204,12 +204,27 @@ async function buildPage(name, { template, outdir, splitting }) {
     metafile: true,
     entryPoints,
     entryNames: "[name]-[hash]",
-    plugins: [keepImports, useHashedModule],
+    plugins: [...plugins, keepImports, useHashedModule],
   });
   let html = readFileSync(join(web, template), "utf8").replace('"hyroute.wasm"', `"${hashedModule}"`);
   for (const [output, { entryPoint }] of Object.entries(metafile.outputs))
     if (entryPoints.includes(entryPoint)) html = html.replace(`"${name}${extname(output)}"`, `"${basename(output)}"`);
   writeFileSync(join(outdir, "index.html"), html);
+}
+
+function buildConsole() {
+  /** @type {import("esbuild").Plugin} */
+  const acceptInvalidJson = {
+    name: "accept-invalid-json",
+    setup: (build) =>
+      build.onResolve({ filter: /^\.\/delivered\.ts$/ }, () => ({ path: join(web, "console/delivered.ts") })),
+  };
+  return buildPage("console", {
+    template: "console/index.html",
+    outdir: join(dist, consoleFolder),
+    splitting: true,
+    plugins: [acceptInvalidJson],
+  });
 }
 
 /**
@@ -276,11 +291,7 @@ function compress() {
 rmSync(dist, { recursive: true, force: true });
 mkdirSync(dist);
 const library = await buildLibrary();
-await Promise.all([
-  buildForJest(),
-  buildPage("page", { template: "../index.html", outdir: dist }),
-  buildPage("console", { template: "console/index.html", outdir: join(dist, consoleFolder), splitting: true }),
-]);
+await Promise.all([buildForJest(), buildPage("page", { template: "../index.html", outdir: dist }), buildConsole()]);
 copyFileSync(module, join(dist, "hyroute.wasm"));
 buildTypes();
 writeManual();

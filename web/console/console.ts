@@ -8,7 +8,6 @@ import { Tail } from "./tail.ts";
 import { Trend } from "./trend.ts";
 import { views } from "./views.ts";
 
-const notAllowed = "You have no permission to see this.";
 const tokenInput = byId<HTMLInputElement>("token");
 const topicInput = byId<HTMLInputElement>("topic");
 const connections = new Trend("connections", "--direct");
@@ -56,7 +55,7 @@ function showLogin(offered: boolean): void {
 function showAnswer(problem: string): void {
   byId("main").classList.toggle("stale", problem !== "");
   if (problem) {
-    showState("waiting", "Reconnecting…", `${problem}. What you see may be out of date.`);
+    showState("waiting", "Reconnecting…", problem);
     return;
   }
   showState("live", "Connected", "");
@@ -94,12 +93,14 @@ function pollTrends(session: Session): void {
   void poll(session.signal, {
     read: () => session.get<Connections>("connections", { limit: 1 }),
     show: ({ total, complete }) => connections.add(total, complete),
-    refused: () => connections.clear(notAllowed),
+    failed: () => connections.showUnknown(),
+    refused: (text) => connections.clear(text),
   });
   void poll(session.signal, {
     read: () => session.get<Queues>("queues", { limit: 1 }),
-    show: ({ waiting, warning }) => (warning ? backlog.clear(notAllowed) : backlog.add(waiting)),
-    refused: () => backlog.clear(notAllowed),
+    show: ({ waiting, warning }) => (warning ? backlog.clear(warning) : backlog.add(waiting)),
+    failed: () => backlog.showUnknown(),
+    refused: (text) => backlog.clear(text),
   });
 }
 

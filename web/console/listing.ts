@@ -60,6 +60,7 @@ export class Listing {
       once: this.#view.once,
       read: () => this.#view.read(this.#session, this.#subject, cursors.at(-1) ?? ""),
       show: (page) => this.#show(page),
+      failed: (text) => setText(byId("notice"), `This list is not up to date. ${text}`),
       refused: (warning) => this.#show({ rows: [], warning }),
     });
   }

@@ -6,6 +6,8 @@ export interface Poll<Result> {
   read(): Promise<Result>;
   show(result: Result): void;
   refused(text: string): void;
+  /** A read has failed, and will be repeated. */
+  failed(text: string): void;
   /** Ends the polling after the first result. */
   once?: boolean;
 }
@@ -26,6 +28,8 @@ export async function poll<Result>(signal: AbortSignal, task: Poll<Result>): Pro
     } else if (outcome.reason instanceof Refusal) {
       task.refused(outcome.reason.message);
       return;
+    } else {
+      task.failed(outcome.reason.message);
     }
     await new Promise((resolve) => setTimeout(resolve, interval));
   }

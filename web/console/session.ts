@@ -10,7 +10,7 @@ export type Query = Record<string, string | number>;
 export class Refusal extends Error {}
 
 export interface SessionEvents {
-  /** A call has ended. `problem` says why the node could not serve it, and is empty if it could. */
+  /** A call has ended. `problem` says why it did not reach the API, and is empty if it did. */
   answered(problem: string): void;
   unauthorized(text: string): void;
 }
@@ -40,9 +40,8 @@ export class Session {
       this.#events.unauthorized(text);
       throw new Refusal(text);
     }
-    const temporary = !body || status === 429 || status >= 500;
-    this.#events.answered(temporary ? text : "");
-    if (temporary) throw new Error(text);
+    this.#events.answered(body ? "" : text);
+    if (!body || status === 429 || status >= 500) throw new Error(text);
     if (status !== 200) throw new Refusal(text);
     return body as Body;
   }

@@ -82,11 +82,9 @@ export class Tail {
     return runtime;
   }
 
-  #warn({ code, text, cause }: Warning): void {
+  #warn({ code, text }: Warning): void {
     if (code === "insecure-origin") return;
-    // A message that cannot be decoded does not reach the handler. The cause names its topic.
-    const detail = code === "listener" && cause instanceof Error ? cause.message : text;
-    setText(byId("tail-notice"), `${timeOfDay.format()}: ${detail}`);
+    setText(byId("tail-notice"), `${timeOfDay.format()}: ${text}`);
   }
 
   #add({ from, user, value }: Delivered): void {

@@ -44,6 +44,10 @@ export class Trend {
     this.#box.classList.remove("empty");
   }
 
+  showUnknown(): void {
+    setText(this.#figure, "unknown");
+  }
+
   /** Forgets the samples, and shows a text in their place. */
   clear(text: string): void {
     this.#samples = [];

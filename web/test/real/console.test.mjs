@@ -156,11 +156,12 @@ test("the lists and the tail continue after a restart", async (t) => {
     await tab.shows("#tail-notice", "may have missed");
   });
   await Promise.all(Array.from({ length: 250 }, (_, i) => me.topic("news").publish(i)));
+  await me.topic("news").publish(Buffer.from("{invalid"), { contentType: "application/json" });
   for (const value of [new Map([["big", 1n]]), Uint8Array.of(0, 255), Buffer.from("21 °C"), "x".repeat(100_000)]) {
     await me.topic("news").publish(value);
   }
   await inBoth(async (tab) => {
-    await tab.shows("#messages", '[["big","1"]]', "2 bytes: 00 ff", "21 °C", "x…");
+    await tab.shows("#messages", "{invalid", '[["big","1"]]', "2 bytes: 00 ff", "21 °C", "x…");
     assert.equal(await tab.page.evaluate(() => document.querySelectorAll("#messages tbody tr").length), 200);
   });
 });
