@@ -21,6 +21,8 @@ export class Session {
   readonly #events: SessionEvents;
   readonly #ended = new AbortController();
   readonly signal: AbortSignal = this.#ended.signal;
+  /** Other calls wait for the first, so that a wrong token counts as one failed login. */
+  #firstCall: Promise<unknown> | undefined;
 
   constructor(token: string, events: SessionEvents) {
     this.token = token;
@@ -32,11 +34,20 @@ export class Session {
   }
 
   /** Reads a route of the HTTP API. Rejects with a `Refusal`, or with another error if a later call may succeed. */
-  async get<Body>(route: string, query: Query = {}): Promise<Body> {
+  get<Body>(route: string, query: Query = {}): Promise<Body> {
+    const call = this.#read<Body>(route, query);
+    this.#firstCall ??= call.catch(() => undefined);
+    return call;
+  }
+
+  async #read<Body>(route: string, query: Query): Promise<Body> {
+    await this.#firstCall;
+    this.signal.throwIfAborted();
     const { status, body } = await this.#fetch(route, query);
     this.signal.throwIfAborted();
     const text = body?.text ?? (status ? `Unexpected answer with status ${status}` : "The node cannot be reached");
-    if (status === 401) {
+    // Valid tokens are exempt from the limit on failed logins.
+    if (status === 401 || (status === 429 && text.includes("limits.failedLogins"))) {
       this.#events.unauthorized(text);
       throw new Refusal(text);
     }

@@ -23,6 +23,32 @@ export class ConsoleTab {
     return this.page.evaluate(() => document.body.textContent);
   }
 
+  /** The page's URLs, fields and storage, as one text. */
+  traces() {
+    return this.page.evaluate(async () => {
+      const resultOf = (request) =>
+        new Promise((resolve) => request.addEventListener("success", () => resolve(request.result)));
+      const all = [
+        location.href,
+        history.state,
+        performance.getEntries(),
+        document.cookie,
+        localStorage,
+        sessionStorage,
+      ];
+      for (const input of document.querySelectorAll("input")) all.push(input.value);
+      for (const { name } of await indexedDB.databases()) {
+        const database = await resultOf(indexedDB.open(name));
+        for (const table of database.objectStoreNames) {
+          const store = database.transaction(table).objectStore(table);
+          all.push(await resultOf(store.getAllKeys()), await resultOf(store.getAll()));
+        }
+        database.close();
+      }
+      return JSON.stringify(all);
+    });
+  }
+
   /** Waits until a visible element has all these texts. @param {string} selector @param {string[]} texts */
   async shows(selector, ...texts) {
     const check = async ({ selector, texts }) =>

@@ -92,12 +92,7 @@ test("two tenants see only their own, markup stays text, and the token is kept n
     await own.publish();
     await inBoth(async (tab) => {
       await showsOnlyOwn(tab, `message of ${name}`);
-      const { stored, shown } = await tab.page.evaluate(async () => ({
-        stored: [localStorage.length, sessionStorage.length, document.cookie, await indexedDB.databases()],
-        shown: [location.href, document.getElementById("token").value, ...performance.getEntries().map((e) => e.name)],
-      }));
-      assert.deepEqual(stored, [0, 0, "", []]);
-      assert.ok(!shown.join().includes(token));
+      assert.ok(!(await tab.traces()).includes(token));
       await tab.page.evaluate((room) => location.assign(`#members=${encodeURIComponent(room)}`), other.name);
       await tab.shows("#notice", "permission");
       await tab.click("Forget token");
@@ -257,6 +252,28 @@ test("the console fits a phone, works by keyboard, and makes no call while it is
     document.dispatchEvent(new Event("visibilitychange"));
   });
   await tab.shows("#range", "1 to 2 of 2");
+});
+
+test("a pattern filters the logs, and a log's pages go back to its first entry", async (t) => {
+  const node = await durableNode(t, ["--console"]);
+  const me = await open(t, node.url);
+  for (const name of ["team.chat", "other"]) {
+    const log = await (await me.join(name)).openLog();
+    await Promise.all(Array.from({ length: 52 }, (_, i) => log.append([i])));
+  }
+  const inBoth = await visit(t, node);
+  await inBoth(async (tab) => {
+    await tab.click("Logs");
+    await tab.shows("#range", "1 to 2");
+    await tab.enter("filter", "team.#");
+    await tab.shows("#range", "1 to 1");
+    await tab.click("team.chat");
+    await tab.shows("tr:first-child", "[51]");
+    await tab.click("Next");
+    await tab.shows("#listing", "51 to 52", "[1]", "[0]");
+    await tab.click("Previous");
+    await tab.shows("tr:last-child", "[2]");
+  });
 });
 
 test("the demo page's folder does not serve the console without --console", async (t) => {
