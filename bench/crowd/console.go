@@ -9,13 +9,15 @@ import (
 
 const consoleLoads = 5
 
-// awaitFirstPage returns the milliseconds from the start of the navigation until rows and the total have been drawn.
+// awaitFirstPage returns the milliseconds from the start of the navigation until rows and the total have been drawn,
+// and those of the first API call.
 const awaitFirstPage = `async (clients) => {
 	const frame = () => new Promise(requestAnimationFrame);
 	const total = () => Number(document.getElementById("connections-total").textContent.replaceAll(",", ""));
 	while (!(document.querySelector("#rows td") && total() >= clients)) await frame();
 	await frame();
-	return performance.now();
+	const call = performance.getEntriesByType("resource").find(({ name }) => name.includes("/api/"));
+	return { page: performance.now(), call: call.duration };
 }`
 
 // measureConsole reports how soon the console shows the crowd, and what an open console costs the servers.
@@ -48,10 +50,10 @@ func loadConsole(ctx context.Context, c *crowd, browser *page) error {
 	if err := tab.Open(ctx, "http://"+c.site.addresses[0]+"/console/"); err != nil {
 		return err
 	}
-	var elapsed float64
+	var elapsed struct{ Page, Call float64 }
 	if err := tab.Call(ctx, "("+awaitFirstPage+")", &elapsed, c.clients); err != nil {
 		return err
 	}
-	fmt.Printf("  first page: %.0f ms\n", elapsed)
+	fmt.Printf("  first page: %.0f ms, of which %.0f ms for the list\n", elapsed.Page, elapsed.Call)
 	return nil
 }
