@@ -1,4 +1,5 @@
 import { isPublishAddress, nameOf } from "../base/address.ts";
+import { inMicrotask } from "../base/async.ts";
 import { HyrouteError, type Warning } from "../base/errors.ts";
 import { probeId } from "../core/call.ts";
 import type { Home } from "../core/home.ts";
@@ -62,6 +63,6 @@ export class AddressAdvice {
     if (this.#warned.has(address) || this.#warned.size >= maxWarned) return;
     this.#warned.add(address);
     // The core may be in the middle of a step, during which no application code may run.
-    queueMicrotask(() => this.#warn({ code, text: `${address} is ${text}` }));
+    inMicrotask(() => this.#warn({ code, text: `${address} is ${text}` }));
   }
 }

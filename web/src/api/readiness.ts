@@ -1,4 +1,5 @@
 import { domainOf } from "../base/address.ts";
+import { inMicrotask } from "../base/async.ts";
 import { after } from "../base/clock.ts";
 import { HyrouteError, type Warning } from "../base/errors.ts";
 import { answerCode, answerText, type Json } from "../base/json.ts";
@@ -98,7 +99,7 @@ export class Readiness {
   changed(): void {
     if (this.#scheduled || this.#waiters.size === 0) return;
     this.#scheduled = true;
-    queueMicrotask(() => {
+    inMicrotask(() => {
       this.#scheduled = false;
       for (const check of this.#waiters) check();
     });

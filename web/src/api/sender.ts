@@ -1,5 +1,5 @@
 import { canonical } from "../base/address.ts";
-import { aborted, deferred, onAbort } from "../base/async.ts";
+import { aborted, deferred, inMicrotask, onAbort } from "../base/async.ts";
 import { after, now } from "../base/clock.ts";
 import { encodeHead, messageTypes } from "../base/content.ts";
 import { type HyrouteError, rejection, type Warning } from "../base/errors.ts";
@@ -102,7 +102,7 @@ export class Sender {
         // Replies are often not awaited, and an unhandled rejection would let any peer end this process by leaving.
         posted.reject = (cause) => {
           reject(cause);
-          queueMicrotask(() => result.catch(() => this.#replyFailed(cause)));
+          inMicrotask(() => result.catch(() => this.#replyFailed(cause)));
         };
       }
       const waits =

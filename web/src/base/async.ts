@@ -17,6 +17,11 @@ export function deferred<T = void>(): Deferred<T> {
   return result;
 }
 
+/** Like queueMicrotask, which Jest's fake timers hold back. */
+export function inMicrotask(task: () => unknown): void {
+  void Promise.resolve().then(task);
+}
+
 /** Like setTimeout, which would fire at once for delays of 2^31 ms or more. */
 export function startTimer(delay: number, action: () => void): Timer {
   return setTimeout(action, Math.min(delay, 2 ** 31 - 1));

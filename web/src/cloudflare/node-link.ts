@@ -1,4 +1,4 @@
-import { startTimer } from "../base/async.ts";
+import { inMicrotask, startTimer } from "../base/async.ts";
 import type { Bytes } from "../base/bytes.ts";
 import { messageOf } from "../base/errors.ts";
 import type { ResumePoint } from "../stored-session.ts";
@@ -208,7 +208,7 @@ export class NodeLink {
   #attach(port: Port, wait: number | undefined): void {
     const fail = (message: string) => this.connecting && this.#port === port && port.onerror?.({ message });
     this.#port = port;
-    if (this.#connection) queueMicrotask(() => this.#drain());
+    if (this.#connection) inMicrotask(() => this.#drain());
     else this.#hooks.requestDial().catch((cause) => fail(messageOf(cause)));
     if (this.connecting && wait !== undefined) startTimer(wait, () => fail("the node has not connected yet"));
   }
@@ -218,7 +218,7 @@ export class NodeLink {
     if (connection?.resuming) {
       connection.resuming = false;
       connection.queue.unshift(...connection.state.replay(data as string));
-      queueMicrotask(() => this.#drain());
+      inMicrotask(() => this.#drain());
     } else if (connection?.socket.readyState === 1) {
       this.#sentAcks.add(data);
       connection.socket.send(data);

@@ -1,3 +1,4 @@
+import { inMicrotask } from "../base/async.ts";
 import { type Json, readJson } from "../base/json.ts";
 
 /** A message that is sent after the handshake. */
@@ -33,7 +34,7 @@ export class SpareSocket {
         settled(false);
       };
     } catch {
-      queueMicrotask(() => settled(false));
+      inMicrotask(() => settled(false));
     }
   }
 

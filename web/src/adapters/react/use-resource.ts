@@ -1,4 +1,5 @@
 import { useEffect, useReducer, useState } from "react";
+import { inMicrotask } from "../../base/async.ts";
 import type { HyrouteError } from "../../index.ts";
 import { useLatest } from "./use-latest.ts";
 
@@ -33,7 +34,7 @@ export function useResource<Source, T>(
     const controller = new AbortController();
     const { signal } = controller;
     // StrictMode unmounts synchronously after its trial mount, which therefore opens nothing.
-    queueMicrotask(async () => {
+    inMicrotask(async () => {
       if (signal.aborted) return;
       try {
         const value = await open(source, signal);

@@ -3,8 +3,10 @@
  *
  * @module
  */
+
 import { useCallback, useEffect, useMemo, useRef, useState, useSyncExternalStore } from "react";
 import type { Doc } from "yjs";
+import { inMicrotask } from "../../base/async.ts";
 import type { HyrouteError, Runtime } from "../../index.ts";
 import type { LogPage } from "../log-page.ts";
 import { useResource } from "../react/use-resource.ts";
@@ -159,7 +161,7 @@ function useEarlierError(name: string | null | undefined): [HyrouteError | undef
   }, [name]);
   // Later, because a change of the name runs the clean-up of all effects first.
   const report = useCallback((error?: HyrouteError) => {
-    queueMicrotask(() => (mounted.current ? setEarlier({ ...mounted.current, error }) : error && console.error(error)));
+    inMicrotask(() => (mounted.current ? setEarlier({ ...mounted.current, error }) : error && console.error(error)));
   }, []);
   return [earlier?.name === name ? earlier?.error : undefined, report];
 }
@@ -172,7 +174,7 @@ function useUnsharedEdits(name: string | null | undefined, doc: Doc, report: (er
     return () => {
       shown.current = undefined;
       // StrictMode mounts it again at once.
-      queueMicrotask(() => {
+      inMicrotask(() => {
         if (name && shown.current !== doc && !shared.has(doc) && _hasOwnContents(doc)) report(dropped(name));
       });
     };

@@ -1,5 +1,7 @@
 // Documents that useYjs no longer shows, and whose edits are not saved yet.
+
 import { type Doc, encodeStateAsUpdate } from "yjs";
+import { inMicrotask } from "../../base/async.ts";
 import { HyrouteError } from "../../base/errors.ts";
 import type { Runtime } from "../../index.ts";
 import { _applyRemotely, _copyDocument, _preloadedContents, HyrouteProvider } from "../yjs/index.ts";
@@ -89,7 +91,7 @@ class LeftDocument {
     provider.on("error", (error) => left.has(this) && this.#report(error));
     provider.on("readOnly", (readOnly) => readOnly && this.#giveUp());
     // It connects again at once after some refusals.
-    provider.on("status", () => queueMicrotask(() => provider.status === "disconnected" && this.#giveUp()));
+    provider.on("status", () => inMicrotask(() => provider.status === "disconnected" && this.#giveUp()));
   }
 
   #giveUp(): void {

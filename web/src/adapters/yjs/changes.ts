@@ -1,4 +1,5 @@
 import { type Doc, iterateDeletedStructs, type Transaction } from "yjs";
+import { inMicrotask } from "../../base/async.ts";
 import { contentKinds, isItem } from "./library.ts";
 import { hasOwnContents } from "./preloaded.ts";
 
@@ -38,7 +39,7 @@ export class Changes {
   /** Counts a change, and returns its number. */
   add(): number {
     // Not before the change has been sent, because a handler may disconnect.
-    queueMicrotask(this.#announce);
+    inMicrotask(this.#announce);
     return ++this.last;
   }
 

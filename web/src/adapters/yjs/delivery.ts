@@ -1,4 +1,5 @@
 import { type Doc, encodeStateAsUpdate } from "yjs";
+import { inMicrotask } from "../../base/async.ts";
 import type { Member, Room } from "../../index.ts";
 import type { Changes } from "./changes.ts";
 import { type Channel, Kind } from "./channel.ts";
@@ -54,7 +55,7 @@ export class Delivery {
     if (this.#waiting) return;
     this.#waiting = true;
     // Not within a transaction's events, where a change can be counted but not yet sent.
-    queueMicrotask(async () => {
+    inMicrotask(async () => {
       this.#due = false;
       await this.#confirm();
       this.#waiting = false;

@@ -6,7 +6,7 @@
 
 import { Awareness } from "y-protocols/awareness";
 import type { Doc } from "yjs";
-import { deferred } from "../../base/async.ts";
+import { deferred, inMicrotask } from "../../base/async.ts";
 import { HyrouteError, messageOf } from "../../base/errors.ts";
 import { markRaw } from "../../base/frameworks.ts";
 import { badOption } from "../../base/options.ts";
@@ -311,7 +311,7 @@ export class HyrouteProvider {
     this.#disconnecting = false;
     const [session, synced] = [this.#session, this.#synced];
     // The caller may wait for the events of a new connection.
-    queueMicrotask(() => {
+    inMicrotask(() => {
       if (this.#session === session) this.#handlers.emit("status", { status: this.status });
       if (synced && this.synced) this.#announceSynced(true);
     });

@@ -1,4 +1,4 @@
-import { type Deferred, deferred } from "../../base/async.ts";
+import { type Deferred, deferred, inMicrotask } from "../../base/async.ts";
 import { type Bytes, fromUtf8, utf8 } from "../../base/bytes.ts";
 import { decode as decodeCbor } from "../../base/cbor.ts";
 import { inCurrentZone } from "../../base/frameworks.ts";
@@ -189,7 +189,7 @@ export class EventQueue {
   schedule(): void {
     if (this.#paused) return;
     this.#paused = true;
-    queueMicrotask(() => void this.#drain());
+    inMicrotask(() => void this.#drain());
   }
 
   async #drain(): Promise<void> {

@@ -1,3 +1,4 @@
+import { inMicrotask } from "../../../base/async.ts";
 import type { Bytes } from "../../../base/bytes.ts";
 import type { HyrouteError } from "../../../base/errors.ts";
 import { AppendChain, type AppendRequest } from "./append-chain.ts";
@@ -78,7 +79,7 @@ export class Writer {
     const encoded = (bytes: Bytes): void => {
       append.bytes = bytes;
       this.#bytes += bytes.length;
-      if (this.#unnumbered[0] === append) queueMicrotask(() => this.#advance());
+      if (this.#unnumbered[0] === append) inMicrotask(() => this.#advance());
     };
     this.#unnumbered.push(append);
     if (!(content instanceof Promise)) encoded(content);
@@ -142,7 +143,7 @@ export class Writer {
   async #send(upload: Upload, request: AppendRequest, entries: Bytes[]): Promise<void> {
     const left = (whole: boolean): void => {
       upload.left ||= whole;
-      queueMicrotask(() => this.#sendNext());
+      inMicrotask(() => this.#sendNext());
     };
     try {
       upload.answer = await (upload.follows
