@@ -9,7 +9,7 @@ import { launchOptions } from "../../web/test/real/chromium.mjs";
 import { serve } from "../../web/test/real/serve.mjs";
 import { writeExamples } from "./guides.mjs";
 import { startRegistry } from "./registry.mjs";
-import { folder, install, pack, packServer, root, run, tools, writeFiles } from "./workspace.mjs";
+import { folder, install, pack, packServer, root, run, runtimes, tools, writeFiles } from "./workspace.mjs";
 
 const binaryPackage = `hyroute-server-${process.platform}-${process.arch}`;
 // No test may download the other platform's package, so any file can stand for its binary.
@@ -46,13 +46,21 @@ for (const [name, installer] of Object.entries(installers)) {
   });
 
   test(`${name} installs a release's files without asking a registry`, options, async (t) => {
-    assert.deepEqual(await installAndRun(t, installer, [binary, noRegistry]), []);
+    const binaries = tarballs.filter((path) => path !== server);
+    assert.deepEqual(await installAndRun(t, installer, ["--save-optional", ...binaries, noRegistry]), []);
   });
 }
 
 test("npm prefers the files of make dist to packages of the same names in a registry", long, async (t) => {
   const requests = await installAndRun(t, installers.npm, await packServer());
   assert.deepEqual(downloads(requests), []);
+});
+
+test("npm ci takes the files of make dist on another platform", async () => {
+  const project = await install("other-platform", ...(await packServer()));
+  writeFiles(project, { "platform.cjs": 'Object.defineProperty(process, "platform", { value: "freebsd" });' });
+  const output = await run(project, ["npm", "ci", "--offline"], { NODE_OPTIONS: "--require ./platform.cjs" });
+  assert.match(output, /added 2 packages/);
 });
 
 test("npx, and the programs of docs/testing.md", async (t) => {
@@ -68,6 +76,11 @@ test("npx, and the programs of docs/testing.md", async (t) => {
   t.after(() => site.close());
   writeExamples(project, ["testing.md"], { 3000: new URL(site.url).port });
   const timeout = 120_000;
+
+  await t.test("startNode works in Bun, and does not keep it alive", { timeout }, async () => {
+    const script = 'console.log((await require("hyroute-server").startNode()).url)';
+    assert.match(await run(project, [...runtimes.Bun, "--no-install", "-e", script], installedBinary), /^ws:/);
+  });
 
   await t.test("SIGTERM to npx ends the node", { timeout }, async () => {
     const command = ["npx", "--no-install", "hyroute", "serve", "--listen=127.0.0.1:0"];

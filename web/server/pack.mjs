@@ -35,16 +35,19 @@ function pack(destination, fields, addFiles) {
 /**
  * @param {string} destination
  * @param {string} argument
+ * @param {boolean} isOnlyBinary
  * @returns {string} The package's name.
  */
-function packBinary(destination, argument) {
+function packBinary(destination, argument, isOnlyBinary) {
   const [, goos, goarch, binary] = /^(\w+)\/(\w+)=(.+)$/.exec(argument) ?? [];
   if (!goos || !goarch || !binary) throw new Error(`expected GOOS/GOARCH=BINARY, got ${argument}`);
   const os = nodeNames[goos] ?? goos;
   const cpu = nodeNames[goarch] ?? goarch;
   const name = `${manifest.name}-${os}-${cpu}`;
   const description = `The binary of ${manifest.name} for ${os} on ${cpu}.`;
-  pack(destination, { name, version, description, license, os: [os], cpu: [cpu], preferUnplugged: true }, (folder) => {
+  // These fields choose among several binaries. For a single one, they would only fail `npm ci` on other platforms.
+  const platform = isOnlyBinary ? {} : { os: [os], cpu: [cpu] };
+  pack(destination, { name, version, description, license, ...platform, preferUnplugged: true }, (folder) => {
     const copy = join(folder, os === "win32" ? "hyroute.exe" : "hyroute");
     cpSync(binary, copy, { dereference: true });
     chmodSync(copy, 0o755);
@@ -65,7 +68,7 @@ function packServer(destination, binaryPackages) {
 
 const [destination, ...binaries] = process.argv.slice(2);
 if (!destination) throw new Error("usage: node pack.mjs FOLDER GOOS/GOARCH=BINARY...");
-const names = binaries.map((argument) => packBinary(destination, argument));
+const names = binaries.map((argument) => packBinary(destination, argument, binaries.length === 1));
 packServer(destination, names);
 // npm takes each dependency that it was not given as a file from the registry, and pnpm all. A stranger may own those
 // names there, so this copy names none, and finds the binary that is installed beside it.

@@ -58,7 +58,7 @@ export class Supervisor {
     this.#child.send(request, () => {});
     const answer = await Promise.race([answered, ended]);
     this.#child.unref();
-    this.#child.channel?.unref();
+    this.#child.channel?.unref?.(); // Bun lacks the method
     if (answer.type === "failed") throw new Error(answer.text);
     return answer.text;
   }

@@ -1,5 +1,6 @@
 // Signs tokens that a node with a given configuration accepts.
 import { createHmac, randomBytes } from "node:crypto";
+import { runInNewContext } from "node:vm";
 import { isRecord } from "./options.ts";
 import type { Environment } from "./protocol.ts";
 import type { Claims, NodeOptions } from "./types.ts";
@@ -38,12 +39,20 @@ export function signToken(claims: Claims, config: Config, env: Environment): str
   const hash = hashes[alg];
   if (!hash) throw new Error(`token: a secret cannot sign with ${alg}, only with ${Object.keys(hashes).join(", ")}`);
 
-  const iat = Math.floor(Date.now() / 1000);
+  const iat = Math.floor(realNow() / 1000);
   const aud = readSetting(jwt.audience, env);
   const iss = readSetting(jwt.issuer, env);
   const payload = { iat, exp: iat + lifetimeSeconds, aud, iss, ...claims };
   const signed = `${encode({ alg, typ: "JWT" })}.${encode(payload)}`;
   return `${signed}.${createHmac(hash, secret).update(signed).digest("base64url")}`;
+}
+
+let realDate: DateConstructor | undefined;
+
+/** Returns the time that the node sees. A test may have mocked `Date`, but not that of a new context. */
+function realNow(): number {
+  realDate ??= runInNewContext("Date") as DateConstructor;
+  return realDate.now();
 }
 
 /** Expands the variables in a setting, as the node does. */

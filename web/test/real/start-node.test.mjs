@@ -13,6 +13,7 @@ import { promisify } from "node:util";
 import { hyroute, Program } from "../../../internal/testbed/launcher.mjs";
 import { needsLinux } from "../../../internal/testbed/tier.mjs";
 import { until } from "../../../internal/testbed/until.mjs";
+import { connect } from "../../dist/hyroute.js";
 import { startNode } from "../../server/dist/index.js";
 
 process.env.HYROUTE = hyroute;
@@ -58,6 +59,23 @@ test("the node accepts the tokens of its configuration", async (t) => {
     assert.equal(await status(`${node.httpUrl}/api/v1/rooms`, node.token(claims)), 200);
     assert.equal(await status(`${node.httpUrl}/api/v1/rooms`, node.token({ ...claims, exp: 1 })), 401);
   }
+});
+
+test("a test may mock the date and queueMicrotask", async (t) => {
+  const node = await startNode({ config: { auth: { jwt: {} } } });
+  t.after(node.stop);
+  const microtasks = t.mock.method(globalThis, "queueMicrotask");
+  for (const now of [0, Date.UTC(2100, 0)]) {
+    t.mock.timers.enable({ apis: ["Date"], now });
+    const rights = [{ pattern: "#", send: true, consume: true }];
+    const me = await connect(node.url, { token: node.token({ sub: "alice", rights }) });
+    const room = await me.join("lobby").finally(() => me.close());
+    assert.equal(room.self.user, "alice");
+    t.mock.timers.reset();
+  }
+  // Jest would hold back the library's calls, but not those of Node.js itself.
+  const callers = microtasks.mock.calls.map((call) => call.stack.stack.split("\n")[2]);
+  assert.doesNotMatch(callers.join("\n"), /web.dist/);
 });
 
 test("a mistake is named", async (t) => {
