@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hyroute/hyroute/host/internal/rooms"
+	"github.com/hyroute/hyroute/internal/observer"
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/runtime/jsontext"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -80,6 +81,7 @@ func (r *Runtime) Join(ctx context.Context, name string, o JoinOptions) (*Room, 
 	}
 	options := rooms.Options{
 		State: state, DirectLimit: directLimit, Secret: o.Secret, Timeout: o.Timeout, HostEvents: o.HostEvents,
+		Observe: observer.Wanted(ctx),
 	}
 	m, err := r.layers.rooms.Join(ctx, name, options)
 	if err != nil {

@@ -2,7 +2,10 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"strings"
+
+	"github.com/spf13/cobra"
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/terminal"
@@ -45,4 +48,9 @@ func explain(err error) string {
 		text += "\n" + hint
 	}
 	return text
+}
+
+// warn prints one line on standard error.
+func warn(c *cobra.Command, format string, arguments ...any) {
+	c.PrintErrln("hyroute:", terminal.Line(fmt.Sprintf(format, arguments...)))
 }

@@ -32,12 +32,16 @@ type connection struct {
 	stderr                                 func() io.Writer
 }
 
+func nodeFlag(c *cobra.Command, node *string) {
+	c.Flags().StringVar(node, "node", defaultNode,
+		"WebSocket `URL` of the node; for a cluster, several separated by commas")
+}
+
 func (conn *connection) flags(c *cobra.Command, name string) {
 	conn.stderr = c.ErrOrStderr
 	conn.login.flags(c)
 	f := c.Flags()
-	f.StringVar(&conn.node, "node", defaultNode,
-		"WebSocket `URL` of the node; for a cluster, several separated by commas")
+	nodeFlag(c, &conn.node)
 	f.StringVar(&conn.domain, "domain", "", "the node's `domain`, if it differs from the host in --node")
 	f.StringToStringVar(&conn.nodes, "nodes", nil, "other domains to allow, as `domain=URL` of their node")
 	f.Lookup("nodes").DefValue = "" // otherwise the help shows [] as the default

@@ -62,6 +62,7 @@ func run(ctx context.Context, args []string, in io.Reader, out, problems io.Writ
 	root.CompletionOptions.HiddenDefaultCmd = true
 	root.AddCommand(serveCommand(), listenCommand(), sendCommand(), explainCommand(), replayCommand(), addressCommand(),
 		queuesCommand(), subscriptionsCommand(), deadLettersCommand(), roomsCommand(), exportCommand(), importCommand(),
+		tailCommand(), publishCommand(), connectionsCommand(),
 		tokenCommand(), escapeCommand(), passcodeCommand(), versionCommand())
 	root.SetArgs(args)
 	root.SetIn(in)

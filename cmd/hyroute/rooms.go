@@ -16,11 +16,11 @@ import (
 func roomsCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "rooms",
-		Short: "Manage the logs of rooms",
-		Args:  argumentCount(0, 0, "the command read-log, erase or delete-log"),
+		Short: "List rooms and their members, and manage their logs",
+		Args:  argumentCount(0, 0, "the command list, members, read-log, erase or delete-log"),
 		RunE:  func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(readLogCommand(), eraseCommand(), deleteLogCommand())
+	c.AddCommand(listRoomsCommand(), membersCommand(), readLogCommand(), eraseCommand(), deleteLogCommand())
 	return c
 }
 

@@ -4,16 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/roomwire"
-	"github.com/hyroute/hyroute/internal/textfile"
 )
 
 // logReading holds the flags of read-log.
@@ -72,13 +69,9 @@ func (o *logReading) check(hasLast bool) error {
 }
 
 func (o *logReading) open(ctx context.Context, r *host.Runtime, name string) (*host.RoomLog, error) {
-	options := host.JoinOptions{DirectLimit: new(0)}
-	if o.secretFile != "" {
-		secret, err := textfile.Read(o.secretFile)
-		if err != nil {
-			return nil, fmt.Errorf("--secret-file: %w", err)
-		}
-		options.Secret = strings.TrimRight(string(secret), "\r\n")
+	options, err := joinOptions(o.secretFile)
+	if err != nil {
+		return nil, err
 	}
 	room, err := r.Join(ctx, name, options)
 	if err != nil {

@@ -39,6 +39,7 @@ type Options struct {
 	Secret      string        // empty for none
 	Timeout     time.Duration // 0 for none
 	HostEvents  bool
+	Observe     bool // ask to be read-only
 }
 
 // Join enters a room, and returns when the member list is known.

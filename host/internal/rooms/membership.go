@@ -77,6 +77,7 @@ func newMembership(port layer.Port, name string, o Options) (*Membership, error)
 	m.state = newState(member, o.DirectLimit, m.secret)
 	m.alive, m.cancel = context.WithCancelCause(context.Background())
 	m.locator, m.registration = newLocator(m), newRegistration(m)
+	m.registration.observes = o.Observe
 	m.lull = lullWatch{port: port, callback: m.registration.doubt}
 	m.lease = lease{m: m, timeout: o.Timeout}
 	m.standing = standing{m: m, events: o.HostEvents}

@@ -32,6 +32,7 @@ const (
 // the node has forgotten the member. It polls only a node that gives no notices.
 type registration struct {
 	m            *Membership
+	observes     bool            // each join asks to be read-only
 	ctx          context.Context // ends with the membership, or before the leave request
 	stop         context.CancelFunc
 	stopped      chan struct{}
@@ -171,6 +172,7 @@ func (g *registration) requestJoin(ctx context.Context) error {
 	q := roomwire.Request{Do: roomwire.Join, Room: m.name, Run: self.Run, Address: self.Address, Version: roomwire.Version}
 	q.Check, q.Movable, q.Lazy = m.secret.Check(), m.locator.movable(), true
 	q.Quiet = true
+	q.Observe = g.observes
 	q.Timeout = m.lease.timeout.Milliseconds()
 	q.Forward = q.Movable && !m.locator.isDirected() && q.Timeout == 0 // only the room's service grants a lease
 	home := m.locator.home

@@ -1,0 +1,137 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/nodeurl"
+	"github.com/hyroute/hyroute/internal/sleep"
+	"github.com/hyroute/hyroute/internal/terminal"
+)
+
+const (
+	// apiTimeout bounds one call. It leaves a node time to give up on the other nodes of its cluster.
+	apiTimeout = 30 * time.Second
+	// maxAPIAnswer, in bytes, holds the members of a very large room with their states.
+	maxAPIAnswer = 256 << 20
+)
+
+var (
+	errNoAPI = errors.New("the node does not serve the HTTP API: start it with --api or --console\n" +
+		"If it has one of them, check --node, and that a proxy forwards /api/v1/")
+	errNodeBusy = errors.New("the node cannot answer at the moment")
+)
+
+// An apiClient reads from the HTTP API of a node.
+type apiClient struct {
+	bases []string     // the API's URL at each node; the one to try next is first
+	login host.Options // only the token
+}
+
+func newAPIClient(nodes string, login loginFlags) (*apiClient, error) {
+	a := &apiClient{}
+	if err := login.apply(&a.login); err != nil {
+		return nil, err
+	}
+	read := nodeurl.Read
+	if a.login.Token != "" || a.login.TokenFunc != nil {
+		read = nodeurl.ReadForLogin
+	}
+	for _, node := range nodeurl.Split(nodes) {
+		u, err := read(node)
+		if err != nil {
+			return nil, usageError{err}
+		}
+		u.Scheme = strings.Replace(u.Scheme, "ws", "http", 1)
+		a.bases = append(a.bases, u.ResolveReference(&url.URL{Path: "api/v1/"}).String())
+	}
+	return a, nil
+}
+
+// get returns the JSON at a path. While the nodes are busy, it tries again for answerTimeout.
+func (a *apiClient) get(ctx context.Context, path string) ([]byte, error) {
+	deadline := time.Now().Add(answerTimeout)
+	for {
+		body, err := a.getFromAnyNode(ctx, path)
+		if ctx.Err() != nil {
+			return nil, errInterrupted
+		}
+		if !errors.Is(err, errNodeBusy) || time.Now().After(deadline) {
+			return body, err
+		}
+		if err := sleep.For(ctx, time.Second); err != nil {
+			return nil, errInterrupted
+		}
+	}
+}
+
+// getFromAnyNode tries each node once. If all fail, it prefers the error of a node that has answered.
+func (a *apiClient) getFromAnyNode(ctx context.Context, path string) (body []byte, failure error) {
+	for range a.bases {
+		body, err := a.call(ctx, a.bases[0]+path)
+		if err == nil {
+			return body, nil
+		}
+		if _, unreachable := errors.AsType[*url.Error](err); failure == nil || !unreachable {
+			failure = err
+		}
+		a.bases = append(a.bases[1:], a.bases[0])
+	}
+	return nil, failure
+}
+
+func (a *apiClient) call(ctx context.Context, location string) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, location, nil)
+	if err != nil {
+		return nil, err
+	}
+	token := a.login.Token
+	if a.login.TokenFunc != nil {
+		if token, err = a.login.TokenFunc(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if token != "" {
+		request.Header.Set("Authorization", "Bearer "+token)
+	}
+	client := http.Client{Timeout: apiTimeout}
+	response, err := client.Do(request)
+	if err != nil {
+		return nil, &host.Error{Code: host.NoMessageNode, Err: err}
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(http.MaxBytesReader(nil, response.Body, maxAPIAnswer))
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the node's answer: %w", err)
+	}
+	if response.StatusCode != http.StatusOK {
+		return nil, apiRefusal(response, body)
+	}
+	return body, nil
+}
+
+func apiRefusal(response *http.Response, body []byte) error {
+	var refusal struct{ Code, Reason, Text string }
+	_ = json.Unmarshal(body, &refusal) // a proxy or the file server may have answered
+	text := terminal.Line(cmp.Or(refusal.Text, response.Status))
+	switch status := response.StatusCode; {
+	case status == http.StatusNotFound && (refusal.Code == "" || refusal.Reason == "unsupported"):
+		return errNoAPI
+	case status == http.StatusNotFound && refusal.Reason == "bad-request":
+		return errors.New("the node is too old for this listing; upgrade it")
+	case status == http.StatusUnauthorized:
+		return &host.Error{Code: host.Unauthorized, Err: errors.New(text)}
+	case status == http.StatusTooManyRequests, status == http.StatusServiceUnavailable:
+		return fmt.Errorf("%w: %s", errNodeBusy, text)
+	}
+	return fmt.Errorf("cannot list: %s", text)
+}

@@ -1,0 +1,59 @@
+package main
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed/ports"
+)
+
+func TestListingsOfRoomsAndConnections(t *testing.T) {
+	config := tempFile(t, "node.yaml", "auth: {anonymous: false, jwt: {secret: "+strings.Repeat("secret", 6)+"}}")
+	url, address := serve(t, "--no-web", "--api", "--config", config)
+	node := "--node=" + ports.Reserve(t, 1)[0] + "," + address // the first node is down
+	expectExit(t, exitFailed, "--token", "", "connections", node)
+
+	token := expectExit(t, 0, "", "", "token", "--config", config, "--user=ann",
+		"--send=rooms.#", "--consume=rooms.#", "--manage=$users.*")
+	t.Setenv("HYROUTE_TOKEN", token)
+	ann := join(t.Context(), t, url, host.Options{Token: cleanToken(token)})
+	_, err := ann.Join(t.Context(), "a/b?\u202e", host.JoinOptions{State: "\u009b"})
+	check(t, err)
+	expectExit(t, 0, `a/b?\u202e`, "", "rooms", "list", node)
+	expectExit(t, 0, "No matching rooms", "", "rooms", "list", "other.#", node)
+	expectExit(t, 0, `"\u009b"`, "", "rooms", "members", "a/b?\u202e", node)
+	expectExit(t, 0, "\nann ", "", "connections", node)
+	expectExit(t, 0, ann.URL(), "", "connections", "--user=ann", "--json", node)
+	expectExit(t, 0, "No matching connections", "", "connections", "--user=bob", node)
+
+	withoutAPI, _ := serve(t)
+	expectExit(t, exitFailed, "--api or --console", "", "rooms", "list", "--node", withoutAPI)
+}
+
+func TestListingsReadEachKindOfAnswer(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path + " " + r.FormValue("after") {
+		case "/prefix/api/v1/rooms ":
+			io.WriteString(w, `{"rooms":[{"room":"a&"}],"next":"a&","complete":false,"warning":"few\u001b rights"}`)
+		case "/prefix/api/v1/rooms a&":
+			io.WriteString(w, `{"rooms":[{"room":"b"}],"complete":true}`)
+		case "/prefix/api/v1/connections ":
+			http.Error(w, `{"code":"not-found","reason":"bad-request"}`, http.StatusNotFound)
+		default:
+			io.WriteString(w, "<!doctype html>")
+		}
+	}))
+	defer server.Close()
+	node := "--node=" + server.URL + "/prefix/ws"
+	code, out, problems := once("", "rooms", "list", "--json", node)
+	if code != 0 || strings.Count(out, "\n") != 2 || !strings.HasSuffix(out, `{"room":"b"}`+"\n") ||
+		!strings.Contains(problems, `few\x1b rights`) || !strings.Contains(problems, "incomplete") {
+		t.Error(code, out, problems)
+	}
+	expectExit(t, exitFailed, "too old", "", "connections", node)
+	expectExit(t, exitFailed, "--api or --console", "", "rooms", "members", "a", node)
+}

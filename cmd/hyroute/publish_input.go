@@ -1,0 +1,82 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"strings"
+	"unicode/utf8"
+)
+
+// textValue returns the value to publish for a text. Invalid UTF-8 becomes bytes, so that it arrives unchanged.
+func textValue(text string, parseJSON bool) (any, error) {
+	isUTF8 := utf8.ValidString(text)
+	switch {
+	case !isUTF8 && parseJSON:
+		return nil, errors.New("--parse-json: the text is not valid UTF-8")
+	case !isUTF8:
+		return []byte(text), nil
+	case !parseJSON:
+		return text, nil
+	}
+	var value json.RawMessage
+	if err := json.Unmarshal([]byte(text), &value); err != nil {
+		return nil, fmt.Errorf("--parse-json: %w", err)
+	}
+	return value, nil
+}
+
+// lineValues yields a value for each line. With parseJSON, it skips blank lines.
+func lineValues(ctx context.Context, in io.Reader, parseJSON bool) iter.Seq2[any, error] {
+	return func(yield func(any, error) bool) {
+		lines := bufio.NewScanner(in)
+		lines.Buffer(nil, maxInput)
+		for number := 1; ; number++ {
+			text, err := nextLine(ctx, lines)
+			if err == io.EOF {
+				return
+			}
+			if number == 1 {
+				text = strings.TrimPrefix(text, "\uFEFF")
+			}
+			if err == nil && parseJSON && strings.TrimSpace(text) == "" {
+				continue
+			}
+			var value any
+			if err == nil {
+				value, err = textValue(text, parseJSON)
+			}
+			if err != nil {
+				yield(nil, fmt.Errorf("line %d: %w", number, err))
+				return
+			}
+			if !yield(value, nil) {
+				return
+			}
+		}
+	}
+}
+
+// nextLine reads in a goroutine, because a read of standard input cannot be interrupted.
+func nextLine(ctx context.Context, lines *bufio.Scanner) (string, error) {
+	scanned := make(chan bool, 1)
+	go func() { scanned <- lines.Scan() }()
+	select {
+	case <-ctx.Done():
+		return "", ctx.Err()
+	case found := <-scanned:
+		switch err := lines.Err(); {
+		case errors.Is(err, bufio.ErrTooLong):
+			return "", fmt.Errorf("a message must be smaller than %d MiB", maxInput>>20)
+		case err != nil:
+			return "", err
+		case !found:
+			return "", io.EOF
+		}
+		return lines.Text(), nil
+	}
+}
