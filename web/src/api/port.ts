@@ -4,9 +4,9 @@ import { after, now } from "../base/clock.ts";
 import type { HyrouteError, Warning } from "../base/errors.ts";
 import { defaultDeadline, type RequestOptions, type Sent } from "../base/options.ts";
 import type { Policy } from "../base/policy.ts";
+import type { Hibernation } from "../base/resource.ts";
 import { probeId } from "../core/call.ts";
 import type { Home } from "../core/home.ts";
-import type { Hibernation } from "../layers/hibernation.ts";
 import type {
   Change,
   Endpoint,

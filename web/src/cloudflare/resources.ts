@@ -1,6 +1,7 @@
 import { startTimer } from "../base/async.ts";
 import { fromUtf8, utf8 } from "../base/bytes.ts";
-import { awaitsNode, type Hibernation, type Resource, type ResourceKind, type Slot } from "../layers/hibernation.ts";
+import type { Hibernation, Resource, ResourceKind, Slot } from "../base/resource.ts";
+import { awaitsNode } from "../layers/hibernation.ts";
 import type { StoredSession } from "../stored-session.ts";
 import { HeldMessages } from "./held-messages.ts";
 
@@ -125,6 +126,10 @@ export class Resources implements Hibernation {
     const state = this.#frozen ? this.#frozen.state : this.#state();
     this.#written = JSON.stringify(state);
     return state;
+  }
+
+  wall(): number {
+    return Date.now();
   }
 
   /** Stores the state for hibernation. That costs a row only if something has changed since the last commit. */

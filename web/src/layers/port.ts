@@ -3,7 +3,7 @@
 import type { Bytes } from "../base/bytes.ts";
 import type { HyrouteError, Warning } from "../base/errors.ts";
 import type { Message } from "../base/message.ts";
-import type { Hibernation } from "./hibernation.ts";
+import type { Hibernation } from "../base/resource.ts";
 
 /** Who the runtime is. Read it at each use: it changes once if the domain was guessed wrong. */
 export interface Self {

@@ -4,12 +4,12 @@ import { decodeContent } from "../base/content.ts";
 import type { HyrouteError } from "../base/errors.ts";
 import type { Event } from "../base/lines.ts";
 import type { Message, Sent } from "../base/message.ts";
+import type { Hibernation } from "../base/resource.ts";
 import { probeId } from "../core/call.ts";
 import type { Loop } from "../core/loop.ts";
 import type { Machine } from "../core/machine.ts";
 import type { Door } from "../core/module.ts";
 import type { Outbox, OutboxState, Posted } from "../core/outbox.ts";
-import type { Hibernation } from "../layers/hibernation.ts";
 import type { KeyStorage } from "../transport/encryption/encrypted-relay.ts";
 
 export const resumedTrace = "# This run resumed from a saved state, so the trace cannot be replayed.\n";

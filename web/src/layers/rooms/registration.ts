@@ -114,7 +114,7 @@ export class Registration {
 
   save(): SavedRegistration {
     const { epoch, lostFeed, locator, saving } = this;
-    const lostAt = this.connected ? undefined : Date.now() - this.#away;
+    const lostAt = this.connected ? undefined : this.#port.hibernation!.wall() - this.#away;
     return { epoch, lostFeed, removed: this.#removed, locator: locator.save(), unsaved: !!saving, lostAt };
   }
 
@@ -126,7 +126,7 @@ export class Registration {
     this.#removed = removed;
     this.locator.restore(locator);
     this.#admission = { time };
-    this.#awaySince = lostAt && time - Math.max(0, Date.now() - lostAt);
+    this.#awaySince = lostAt && time - Math.max(0, this.#port.hibernation!.wall() - lostAt);
     this.#state.accepted = this.#roster.self.state;
     if (unsaved) void this.#state.change();
     if (this.#port.node().up) this.#checkService();

@@ -1,4 +1,4 @@
-import type { Resource, Slot } from "../hibernation.ts";
+import type { Resource, Slot } from "../../base/resource.ts";
 import type { SavedEvents } from "./event-queue.ts";
 import type { SavedLocator } from "./locator.ts";
 import type { Membership, Settings } from "./membership.ts";

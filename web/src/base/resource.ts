@@ -1,0 +1,40 @@
+// What the layers and a hibernating runtime know of each other. This file has only types.
+
+export type ResourceKind = "consumer" | "temporary queue" | "room" | "log" | "log follower";
+
+/** Something that a layer holds at the node. */
+export interface Resource<State> {
+  /** An address below the runtime's URL that nothing else uses. */
+  readonly address: string;
+  ended(): boolean;
+  /** It has work that is only in memory. */
+  busy?(): boolean;
+  /** JSON for the next instance. It is stored with each commit; `idle` marks the last one before hibernation. */
+  save?(idle: boolean): State;
+  /** The message from `address` that ends it at the node, if the next instance does not continue it. */
+  ending?(): { readonly to: string; readonly value: unknown };
+}
+
+/** The place of one resource in the stored state. */
+export interface Slot<State> {
+  /** What the same call has left in the previous instance. */
+  readonly saved: State | undefined;
+  /** When that instance may first have been without the node, as of `wall`. Undefined if its socket is still open. */
+  readonly lostAt: number | undefined;
+  /** Ends that instance's resource at the node, because it cannot be continued. */
+  discard(): void;
+  fill(resource: Resource<State>): void;
+}
+
+export interface Hibernation {
+  /** Replaces `Self.run` towards the services, for which the instances are one run. */
+  readonly run: string;
+  /** The wall clock in milliseconds, which unlike `Port.now` is the same for all instances. */
+  wall(): number;
+  /** Runs a call that creates a resource. `name` identifies it among those of its kind. */
+  setUp<State, T>(kind: ResourceKind, name: string, create: (slot: Slot<State>) => Promise<T>): Promise<T>;
+  /** Keeps a message whose listener `onStart` may yet add. False if it can be delivered now. */
+  hold(address: string, deliver: () => void): boolean;
+  /** JSON for the stored state. */
+  save(): unknown;
+}
