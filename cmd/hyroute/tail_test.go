@@ -67,6 +67,13 @@ func TestTailPrintsWhatIsPublished(t *testing.T) {
 	expectExit(t, 0, "3 of 3", "", "dead-letters", "peek", "jobs", "--node", node)
 }
 
+func TestTailOfAnEmptyRoomKeepsNobodyOut(t *testing.T) {
+	node, _ := serve(t)
+	startTail(t, "--room=a", "--node", node, "--relay-only")
+	secret := "--secret-file=" + tempFile(t, "secret", "more than sixteen bytes\n")
+	expectExit(t, 0, "Published 1 message", "", "publish", "--room=a", secret, "hello", "--node", node)
+}
+
 func TestTailTakesNothingFromQueues(t *testing.T) {
 	node, _ := serve(t)
 	for _, name := range []string{

@@ -47,7 +47,7 @@ type Roster struct {
 	Problem   string // the latest problem that has not been reported to the application
 	events    *Queue
 	secret    *roomwire.Secret
-	strangers map[uint64]bool // during the first join, the earlier members that do not share the secret
+	strangers map[uint64]bool // during the first join, the earlier writers that do not share the secret
 
 	number     uint64 // this member's number; 0 before the first welcome
 	view       uint64 // the highest member number or term so far
@@ -245,7 +245,7 @@ func (r *Roster) openState(e *roomwire.Event, opener *roomwire.Opener) bool {
 func (r *Roster) exclude(e *roomwire.Event) {
 	r.remove(r.peers.byID[e.ID], roomwire.ReasonLost)
 	r.Problem = "ignoring the member " + e.ID + ", because the secrets differ"
-	if !r.announcing && e.Number < r.number {
+	if !r.announcing && e.Number < r.number && !e.ReadOnly {
 		r.strangers[e.Number] = true
 	}
 }

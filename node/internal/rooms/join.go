@@ -2,7 +2,6 @@ package rooms
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
@@ -122,9 +121,20 @@ func (s joiner) reviewOf(runtime address.Address) *reviewState {
 	return others[0].review
 }
 
-// sharesSecret reports whether the room is empty, or has a member whose secret has this check value.
+// sharesSecret reports whether the room is empty, or has a member whose secret has this check value. Observers do not
+// count, so that one who watches an empty room keeps nobody out.
 func (r *room) sharesSecret(check string) bool {
-	return len(r.members) == 0 || slices.ContainsFunc(r.members, func(m *member) bool { return m.check == check })
+	empty := true
+	for _, m := range r.members {
+		if m.observes {
+			continue
+		}
+		if m.check == check {
+			return true
+		}
+		empty = false
+	}
+	return empty
 }
 
 // opensLog reports whether a join has the secret of the room's log. That secret is accepted even if the current members

@@ -60,7 +60,7 @@ export class Roster {
   version = 0;
   /** Whether changes are reported as events. */
   announcing = false;
-  /** During the first join, the numbers of the earlier members that do not share the secret. */
+  /** During the first join, the numbers of the earlier writers that do not share the secret. */
   readonly strangers = new Set<number>();
   readonly secret: Secret | undefined;
   readonly sealer: Sealer | undefined;
@@ -171,7 +171,7 @@ export class Roster {
     const history = this.#historyOf(id, number);
     const opened = this.#openState(history, event);
     if (!opened) {
-      this.#exclude(id, number);
+      this.#exclude(id, number, readOnly);
       return;
     }
     const { state } = opened;
@@ -312,10 +312,10 @@ export class Roster {
   }
 
   /** Keeps a member out of the list, so that nothing is sent to it or taken from it. */
-  #exclude(id: string, number: number): void {
+  #exclude(id: string, number: number, readOnly: boolean): void {
     this.remove(this.#byId.get(id), "lost");
     this.#warn(`ignoring the member ${id}, because the secrets differ`);
-    if (!this.announcing && number < this.number) this.strangers.add(number);
+    if (!this.announcing && number < this.number && !readOnly) this.strangers.add(number);
   }
 
   #changed(): void {
