@@ -37,6 +37,8 @@ def combines_options_wrongly(case: schemathesis.Case, response: schemathesis.Res
     sent = parse_qs(urlsplit(response.request.url).query, keep_blank_values=True)
     if case.path.startswith("/log-entries/"):
         return ("id" in sent) == ("user" in sent)
+    if ("writer" in sent) != ("number" in sent):
+        return True
     if "last" in sent:
         return "after" in sent or "limit" in sent
     return "before" in sent
