@@ -79,7 +79,7 @@ func (f *Front) answer(header http.Header, c *call) *response {
 	switch {
 	case r.Method == http.MethodOptions:
 		header.Set("Access-Control-Allow-Methods", c.route.methods())
-		header.Set("Access-Control-Allow-Headers", "Authorization, Content-Type, "+keyHeader)
+		header.Set("Access-Control-Allow-Headers", "Authorization, Content-Type, traceparent, tracestate, "+keyHeader)
 		header.Set("Access-Control-Max-Age", "600")
 		return &response{status: 204, allow: c.route.allow()}
 	case c.route.serve == nil:
