@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"log/slog"
 	"strings"
 	"sync"
@@ -147,19 +148,29 @@ func (o *observer) LimitReached(c auth.Client, e *auth.LimitError) {
 
 func (o *observer) Refused(c auth.Client, name, permission string) {
 	o.refusals.WithLabelValues(permission).Inc()
-	name = strings.ToValidUTF8(name[:min(len(name), maxLoggedName)], "")
 	o.warnFairly("refused", loginLines, &c.User, "permission refused",
-		"user", c.User, "name", name, "permission", permission)
+		"user", c.User, "name", loggedName(name), "permission", permission)
+}
+
+// loggedName shortens a name from a client. It hides that of a temporary destination, which is a secret.
+func loggedName(name string) string {
+	for _, scheme := range []string{"temp-queue:", "temp-topic:"} {
+		if strings.HasPrefix(name, scheme) {
+			return scheme + "///hidden"
+		}
+	}
+	return strings.ToValidUTF8(name[:min(len(name), maxLoggedName)], "")
 }
 
 func (o *observer) Removed(c auth.Client, room, reason string) {
+	user := cmp.Or(c.User, c.Remote) // anonymous clients do not share one limit
 	if room == "" {
 		o.clients.WithLabelValues(reason).Inc()
-		o.warnFairly("client "+reason, loginLines, &c.User, "client removed", clientFields(c, "reason", reason)...)
+		o.warnFairly("client "+reason, loginLines, &user, "client removed", clientFields(c, "reason", reason)...)
 		return
 	}
 	o.members.WithLabelValues(reason).Inc()
-	o.warnFairly("member "+reason, loginLines, &c.User, "room member removed",
+	o.warnFairly("member "+reason, loginLines, &user, "room member removed",
 		clientFields(c, "room", room, "reason", reason)...)
 }
 
