@@ -13,7 +13,8 @@ import { checkName, copyState, deliveryOf, directLimitOf, secretOf, timeoutOf } 
 import { labelOf } from "./errors.ts";
 import type { Delivery } from "./log.ts";
 import { Membership, type Settings } from "./membership.ts";
-import { resourceOf, type SavedJoin, takeSaved } from "./saved-membership.ts";
+import { resourceOf, takeSaved } from "./membership-resource.ts";
+import type { SavedJoin } from "./saved-membership.ts";
 import { Secret } from "./secret.ts";
 import { FirstRead } from "./stored/first-read.ts";
 import { openLog } from "./stored/room-log.ts";

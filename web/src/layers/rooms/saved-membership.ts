@@ -1,12 +1,7 @@
-import type { Resource, Slot } from "../../base/resource.ts";
 import type { SavedEvents } from "./event-queue.ts";
 import type { SavedLocator } from "./locator.ts";
-import type { Membership, Settings } from "./membership.ts";
 import type { SavedPublisher } from "./publisher.ts";
 import type { SavedRoster } from "./roster.ts";
-
-// A longer list of present and former members is stored only before hibernation, and not with each commit.
-const maxListed = 256;
 
 /** What the next instance of a Durable Object needs to continue a membership. */
 export interface SavedMembership {
@@ -25,7 +20,7 @@ export interface SavedRegistration {
   readonly removed: string[];
   readonly locator: SavedLocator;
   unsaved: boolean;
-  /** When the member lost the node, as of `Date.now`. */
+  /** When the member lost the node, as of `Hibernation.wall`. */
   lostAt: number | undefined;
 }
 
@@ -34,41 +29,4 @@ export interface SavedJoin {
   /** The join's option as JSON. A later `setState` outlasts hibernation, unless this changes. */
   readonly state: string | undefined;
   readonly membership: SavedMembership | undefined;
-}
-
-/** The membership that a join continues. Any other of the previous instance is ended. */
-export function takeSaved(slot: Slot<SavedJoin>, settings: Settings): SavedMembership | undefined {
-  const { check, state, membership } = slot.saved ?? {};
-  if (!membership || !canContinue(settings) || check !== settings.secret?.check) {
-    slot.discard();
-    return undefined;
-  }
-  const { registration, roster } = membership;
-  registration.lostAt ??= slot.lostAt;
-  if (state !== JSON.stringify(settings.state)) {
-    roster.self = { ...roster.self, state: settings.state };
-    registration.unsaved = true;
-  }
-  return membership;
-}
-
-export function resourceOf(membership: Membership, settings: Settings): Resource<SavedJoin> {
-  const { roster, events, publisher, registration } = membership;
-  const join = { check: settings.secret?.check, state: JSON.stringify(settings.state) };
-  return {
-    address: roster.self.id,
-    ended: () => membership.done,
-    busy: () => !canContinue(settings) || events.busy || publisher.pending > 0,
-    save(idle) {
-      const continues = canContinue(settings) && roster.announcing && !membership.ended;
-      const affordable = idle || roster.size <= maxListed;
-      return { ...join, membership: continues && affordable ? membership.save() : undefined };
-    },
-    ending: () => ({ to: registration.locator.address, value: { do: "leave", lost: publisher.pending > 0 } }),
-  };
-}
-
-// A timeout promises that the others notice an interruption. A member that greets the others shares state with each.
-function canContinue({ timeout, greets }: Settings): boolean {
-  return !timeout && !greets;
 }
