@@ -20,12 +20,16 @@ func (s *Service) put(c *call, read func(string) (address.Destination, error)) p
 	request.At = to.String()
 	request.ContentType = v.contentType
 	request.Text = v.form == message.Text || v.form == message.JSON
+	own := len(request.Headers)
 	request.Headers = tracecontext.ToMessage(c.request.Header, request.Headers)
 	var record func(at string) (undo func())
 	if c.record != nil {
 		record = func(at string) func() { return c.record(confirmation(at)) }
 	}
 	size := len(v.body) + len(request.At) + len(request.ContentType) + c.optionBytes
+	for _, header := range request.Headers[own:] {
+		size += len(header[0]) + len(header[1])
+	}
 	wait := s.options.Queues.BeginSendAs(c.caller.login, request, v.body, size, record)
 	return func() *response {
 		status, answer := wait()
