@@ -2,6 +2,7 @@ package streams
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 )
@@ -13,16 +14,17 @@ func TestSmallPiecesAreJoinedOnlyWhileTheyMustWait(t *testing.T) {
 		c.write([]byte("alone"))
 		synctest.Wait()
 		large := strings.Repeat("L", MaxBody/2)
-		written := 0
+		var written atomic.Int64
 		go func() {
-			for ; written < MaxBody+1; written++ {
+			for range MaxBody + 1 {
 				c.write([]byte("s"))
+				written.Add(1)
 			}
 			c.write([]byte(large))
 		}()
 		synctest.Wait()
-		if written != MaxBody {
-			t.Errorf("%d bytes are waiting, want %d", written, MaxBody)
+		if written.Load() != MaxBody {
+			t.Errorf("%d bytes are waiting, want %d", written.Load(), MaxBody)
 		}
 		for _, want := range []string{"alone", strings.Repeat("s", MaxBody), "s", large} {
 			if got := <-sent; got != want {
