@@ -48,7 +48,7 @@ def combines_options_wrongly(case: schemathesis.Case, response: schemathesis.Res
 def filter_failure(
     context: schemathesis.HookContext, failure: Failure, case: schemathesis.Case, response: schemathesis.Response
 ) -> bool:
-    """Excuses the refusal of a malformed name, a used key, a log that is gone, and a ttl that does not exceed the delay."""
+    """Excuses the refusal of a malformed name, a used key or number, a lost log, and a ttl within the delay."""
     if isinstance(failure, UseAfterFree):  # a room without a log reads as empty, as in the client libraries
         return json.loads(response.content) != {"items": [], "position": "0.0", "more": False}
     if isinstance(failure, AcceptedNegativeData):
@@ -59,5 +59,5 @@ def filter_failure(
         return False
     error = json.loads(response.content)
     malformed_name = error["code"] in ("bad-address", "unsupported-address")
-    excused_reason = error.get("reason") in ("key-reused", "log-lost", "log-deleted")
+    excused_reason = error.get("reason") in ("key-reused", "number-reused", "log-lost", "log-deleted")
     return not (malformed_name or excused_reason or "must exceed delay" in error["text"])
