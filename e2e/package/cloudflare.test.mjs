@@ -30,6 +30,7 @@ async function develop(t, project, files) {
   }
   const serve = ["serve", "--config", "node.yaml", "--listen", `127.0.0.1:${nodePort}`];
   const dev = ["dev", "--local", "--ip=127.0.0.1", `--port=${workerPort}`, "--inspector-port=0"];
+  dev.push(`--persist-to=state-${workerPort}`); // or an earlier test's object could wake, and take this one's job
   const node = start(t, project, ["env", secret, hyroute, ...serve]);
   const worker = start(t, project, ["env", ...offline, "node_modules/.bin/wrangler", ...dev]);
   await Promise.all([node(/ws:\/\//), worker(/Ready on/)]);
