@@ -1,9 +1,6 @@
 package session
 
-import (
-	"github.com/hyroute/hyroute/runtime/frame"
-	"github.com/hyroute/hyroute/runtime/snapshot"
-)
+import "github.com/hyroute/hyroute/runtime/frame"
 
 // Times in ms.
 const (
@@ -11,15 +8,9 @@ const (
 	lazyTimeout = 500 // added to the retransmission timeout of such a frame: a hidden tab's timers fire once a second
 )
 
-// ackLater is the state of the ACK-LATER flag (session.md 4.4). A sender sets the flag on a lazy frame: one whose
+// lazyRun tracks the latest series of consecutive frames with ACK-LATER (session.md 4.4). It is the first chunk number
+// of that series, or 0 if the last frame lacked the flag. A sender sets the flag on a lazy frame: one whose
 // acknowledgement nobody waits for. The peer may then delay the acknowledgement, and piggyback it on other traffic.
-type ackLater struct {
-	understood     bool // the peer supports the flag
-	sent, received lazyRun
-}
-
-// lazyRun tracks the latest series of consecutive frames with ACK-LATER. It is the first chunk number of that series,
-// or 0 if the last frame lacked the flag.
 type lazyRun uint64
 
 func (r *lazyRun) note(h *frame.Header) {
@@ -35,23 +26,25 @@ func (r *lazyRun) note(h *frame.Header) {
 func (r lazyRun) coversAfter(n uint64) bool { return r != 0 && uint64(r) <= n+1 }
 
 // mayAckLater reports whether neither the application nor a window waits for the acknowledgement of this frame.
-func (s *Session) mayAckLater(t *Table, h *frame.Header) bool {
-	if !s.ackLater.understood || h.Long || t.numbers.AckLater == 0 {
+func (tx *transmitter) mayAckLater(t *Table, h *frame.Header) bool {
+	if !tx.session.handshake.offer.ackLater || h.Long || t.numbers.AckLater == 0 {
 		return false
 	}
-	if s.part != nil || s.queue.len() > 0 || s.unseenCost > t.numbers.LeastFlight/2 {
+	if tx.out.hasUnnumbered() || tx.out.unseenCost > t.numbers.LeastFlight/2 {
 		return false
 	}
 	for i := range h.Chunks {
-		if m := s.chunks.at(h.First + uint64(i)).message; m == nil || !m.Lazy {
+		if m := tx.out.chunks.at(h.First + uint64(i)).message; m == nil || !m.Lazy {
 			return false
 		}
 	}
-	return s.use[1] == nil && s.peer.pathsAreGood()
+	return tx.use[1] == nil && tx.session.peer.pathsAreGood()
 }
 
 // awaitsAck reports whether there are unseen chunks that the peer should acknowledge promptly.
-func (s *Session) awaitsAck() bool { return s.unseen() && !s.ackLater.sent.coversAfter(s.seen) }
+func (tx *transmitter) awaitsAck() bool {
+	return tx.session.unseen() && !tx.lazy.coversAfter(tx.out.seen)
+}
 
 // pathsAreGood reports whether no path needs PINGs to check its health.
 func (p *peer) pathsAreGood() bool {
@@ -61,12 +54,4 @@ func (p *peer) pathsAreGood() bool {
 		}
 	}
 	return p.liveRelays() <= 1
-}
-
-func (a *ackLater) snapshot(c *snapshot.Codec) {
-	if c.Since(12) {
-		c.Bool(&a.understood)
-		c.Uint64((*uint64)(&a.sent))
-		c.Uint64((*uint64)(&a.received))
-	}
 }

@@ -25,16 +25,15 @@ type bulk struct {
 }
 
 // backlog returns how many bytes wait for the path. Bytes that wait because a listener is slow do not count.
-func (s *Session) backlog(t *Table) int {
-	if !s.hasChunkReady(t) && s.unseenCost <= s.sendWindow(t) {
-		return s.unseenCost
+func (tx *transmitter) backlog(t *Table) int {
+	if !tx.session.hasChunkReady(t) && tx.out.unseenCost <= tx.out.sendWindow(t) {
+		return tx.out.unseenCost
 	}
-	n := s.unseenCost + s.queueBytes
-	if s.part != nil {
-		n += s.part.Size - s.part.sent
-	}
-	return n
+	return tx.out.unseenCost + tx.out.unnumbered()
 }
+
+// bar sets whether the session must stay on the data channel.
+func (b *bulk) bar(barred bool) { b.barred = barred }
 
 // update decides whether the session is bulk, and reports whether its backlog is large enough for that.
 func (b *bulk) update(t *Table, s *Session) bool {
@@ -44,9 +43,9 @@ func (b *bulk) update(t *Table, s *Session) bool {
 		least = bulkBegins
 	}
 	switch {
-	case b.barred || s.superseded || s.key.Set != Relay|Direct:
+	case b.barred || s.handshake.superseded || s.key.Set != Relay|Direct:
 		b.until = 0
-	case s.backlog(t) >= least:
+	case s.tx.backlog(t) >= least:
 		b.until = t.now + bulkLinger
 		return true
 	}
@@ -111,7 +110,7 @@ func (b *bulk) wake(t *Table, use pathList) uint64 {
 func (t *Table) FasterRelay(url address.Address) uint64 {
 	if p := t.peers[url]; p != nil {
 		for _, s := range p.sessions {
-			if pt := s.preferred(t); s.bulk.moved && pt != nil && pt.relay != nil {
+			if pt := s.tx.preferred(t); s.tx.bulk.moved && pt != nil && pt.relay != nil {
 				return pt.relay.stub
 			}
 		}
@@ -120,11 +119,11 @@ func (t *Table) FasterRelay(url address.Address) uint64 {
 }
 
 // preferred returns the session's preferred path, taking the race into account, or nil.
-func (s *Session) preferred(t *Table) *path {
-	if _, relay := s.peer.racePaths(); s.bulk.moved && relay != nil {
+func (tx *transmitter) preferred(t *Table) *path {
+	if _, relay := tx.session.peer.racePaths(); tx.bulk.moved && relay != nil {
 		return relay
 	}
-	return s.peer.choose(t, s.key.Set)[0]
+	return tx.session.peer.choose(t, tx.session.key.Set)[0]
 }
 
 func (b *bulk) snapshot(c *snapshot.Codec, p *peer) {

@@ -3,8 +3,16 @@
 //
 // A [Table] holds the sessions of one runtime, grouped by peer. A [Session] is one message stream in each direction. A
 // path is one way to reach a peer: a relay through a node, or a WebRTC data channel. Correctness depends only on
-// numbered chunks and their acknowledgements (rules.go, receive.go, numbering.go). The state of the paths decides only
-// where and when to send (path.go, pump.go, scheduler.go).
+// numbered chunks and their acknowledgements. The state of the paths decides only where and when to send.
+//
+// A Session has four parts. Each of the first three uses only those before it.
+//
+//   - The handshake knows the incarnations of both sides, and what the peer offers (handshake.go).
+//   - The sendHalf turns messages into numbered chunks, and gives each message its outcome (send.go).
+//   - The receiveHalf turns the peer's chunks back into messages, and acknowledges them (receive.go).
+//   - The transmitter puts chunks on paths, and repeats lost ones (transmitter.go).
+//
+// To follow a message, read Session.post, transmitter.sendChunks and Session.receive.
 //
 // A Table is a deterministic state machine without I/O, clock, goroutines or locks. Its owner, runtime/engine, must not
 // call it concurrently. In each step the owner calls Advance, reports events, calls Flush and carries out the Actions.

@@ -334,8 +334,8 @@ func TestScenario24LargeMessageCutTwice(t *testing.T) {
 		}
 		m.runUntil(m.now + 1)
 	}
-	lost := DefaultNumbers().Window + stream.unseenCost // the relay's window has grown
-	m.cutRelay(500)                                     // and then the socket
+	lost := DefaultNumbers().Window + stream.out.unseenCost // the relay's window has grown
+	m.cutRelay(500)                                         // and then the socket
 	m.runUntil(m.now + 15_000)
 	m.settledAll(t)
 	if sent > size+lost+size/100 {

@@ -77,13 +77,13 @@ func (f *flight) sent(t *Table, size int) {
 // timeFrame records that a frame with chunks up to number was sent on path pt, and reports whether its acknowledgement
 // will confirm it. That holds only for the first and only copy of a chunk. With two copies, an acknowledgement does not
 // show which arrived, so timeFrame also drops the other paths' records of these chunks.
-func (s *Session) timeFrame(t *Table, pt *path, number uint64, lazy bool) bool {
+func (tx *transmitter) timeFrame(t *Table, pt *path, number uint64, lazy bool) bool {
 	alone := true
-	for i := range s.cursors {
-		cur := &s.cursors[i]
+	for i := range tx.cursors {
+		cur := &tx.cursors[i]
 		switch {
 		case cur.path != pt:
-			cur.path.flight.forget(s.id, number)
+			cur.path.flight.forget(tx.session.id, number)
 			alone = alone && cur.highest < number
 		case number > cur.highest:
 			cur.highest = number
@@ -97,7 +97,7 @@ func (s *Session) timeFrame(t *Table, pt *path, number uint64, lazy bool) bool {
 		sample.Bytes = f.inFlight()
 	}
 	if alone {
-		f.frames = append(f.frames, sentFrame{sample, s.id, number, f.sentBytes})
+		f.frames = append(f.frames, sentFrame{sample, tx.session.id, number, f.sentBytes})
 	}
 	return alone
 }
@@ -214,7 +214,7 @@ func (f *flight) bound(t *Table, p *peer) {
 	most := t.numbers.MostFlight
 	for _, s := range t.windows[sending].sessions {
 		if s.peer == p {
-			most += s.growth[sending].extra
+			most += s.out.growth.extra
 		}
 	}
 	if t.now < f.ceilingUntil {

@@ -164,3 +164,6 @@ func (f *flowControl) recount(n *Numbers, outstanding []*message, part *message,
 		f.queued(n, m)
 	}
 }
+
+// windowChanged makes next look at the blocked messages again.
+func (f *flowControl) windowChanged() { f.blocked = 0 }

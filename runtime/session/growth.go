@@ -37,6 +37,8 @@ func (g *windowGrowth) demand(size, base int, now uint64) (int, bool) {
 	return size, size > base+g.extra && size/step > before/step
 }
 
+func (g *windowGrowth) announced() { g.announce = false }
+
 // A windowPool divides the memory for the windows of one direction among the sessions that want more than the base.
 type windowPool struct {
 	direction direction
@@ -47,7 +49,7 @@ type windowPool struct {
 // fair share of the pool, whichever is less.
 func (b *windowPool) demand(t *Table, s *Session, size int) {
 	n := &t.numbers
-	size, due := s.growth[b.direction].demand(min(size, n.PeerWindow), n.Window, t.now)
+	size, due := b.growthOf(s).demand(min(size, n.PeerWindow), n.Window, t.now)
 	if !due {
 		return
 	}
@@ -57,7 +59,7 @@ func (b *windowPool) demand(t *Table, s *Session, size int) {
 	peerFree := n.PeerWindow - n.Window
 	lanes := 1
 	for _, other := range b.sessions {
-		extra := other.growth[b.direction].extra
+		extra := b.growthOf(other).extra
 		free -= extra
 		if other.peer == s.peer {
 			peerFree -= extra
@@ -71,19 +73,26 @@ func (b *windowPool) demand(t *Table, s *Session, size int) {
 		extra = max(min(size-n.Window, fair, free, peerFree), 1)
 	}
 	// Memory that the session still holds is not free for others.
-	extra = max(extra, min(s.growth[b.direction].extra, b.held(s)-n.Window))
+	extra = max(extra, min(b.growthOf(s).extra, b.held(s)-n.Window))
 	if extra > 0 {
 		b.sessions = append(b.sessions, s)
 	}
 	b.resize(t, s, extra)
 }
 
+func (b *windowPool) growthOf(s *Session) *windowGrowth {
+	if b.direction == receiving {
+		return &s.in.growth
+	}
+	return &s.out.growth
+}
+
 // held returns how many bytes of the session's window are used by messages that wait for a listener.
 func (b *windowPool) held(s *Session) int {
 	if b.direction == receiving {
-		return s.pendingCost
+		return s.in.pendingCost
 	}
-	return s.limits.unacked - s.unseenCost
+	return s.out.limits.unacked - s.out.unseenCost
 }
 
 func (b *windowPool) remove(s *Session) {
@@ -98,7 +107,7 @@ func (b *windowPool) remove(s *Session) {
 // reclaim takes back the growth of idle sessions.
 func (b *windowPool) reclaim(t *Table) {
 	for _, s := range b.sessions {
-		if t.now >= s.growth[b.direction].since+growthIdle && b.held(s)+s.unseenCost <= t.numbers.Window {
+		if t.now >= b.growthOf(s).since+growthIdle && b.held(s)+s.out.unseenCost <= t.numbers.Window {
 			b.remove(s)
 			b.resize(t, s, 0)
 		}
@@ -106,17 +115,17 @@ func (b *windowPool) reclaim(t *Table) {
 }
 
 func (b *windowPool) resize(t *Table, s *Session, extra int) {
-	s.growth[b.direction].extra = extra
+	b.growthOf(s).extra = extra
 	if b.direction == sending {
-		s.limits.blocked = 0
+		s.out.limits.windowChanged()
 	} else {
-		s.growth[receiving].announce = true // also if unchanged: the last announcement may be lost
+		b.growthOf(s).announce = true // also if unchanged: the last announcement may be lost
 		t.touchSession(s)
 	}
 }
 
 func (b *windowPool) snapshot(c *snapshot.Codec, s *Session) {
-	g := &s.growth[b.direction]
+	g := b.growthOf(s)
 	c.Int(&g.extra)
 	c.Int(&g.peak)
 	c.Uint64(&g.since)
@@ -128,25 +137,18 @@ func (b *windowPool) snapshot(c *snapshot.Codec, s *Session) {
 
 // demandSendWindow asks for a send window that allows flight bytes in flight.
 func (s *Session) demandSendWindow(t *Table, flight int) {
-	t.windows[sending].demand(t, s, min(flight+t.numbers.Window-t.numbers.MostFlight, s.window))
+	t.windows[sending].demand(t, s, min(flight+t.numbers.Window-t.numbers.MostFlight, s.handshake.offer.window))
 }
-
-// sendWindow returns the window that the link needs, limited to what the peer offers.
-func (s *Session) sendWindow(t *Table) int {
-	return min(t.numbers.Window+s.growth[sending].extra, s.window)
-}
-
-func (s *Session) receiveWindow(t *Table) int { return t.numbers.Window + s.growth[receiving].extra }
 
 // growReceiveWindow offers the peer four times as many bytes as it sent in this period, which stays ahead of a sender
 // that doubles its rate each round trip. A window that is too large does no harm: the sender knows the delay, and uses
 // only what the link needs.
 func (s *Session) growReceiveWindow(t *Table, cost int) {
-	if !s.acks.enabled {
+	if !s.handshake.offer.selective {
 		return // a peer without selective acknowledgements keeps a fixed window
 	}
 	size := 4 * cost
-	if g := &s.growth[receiving]; t.now < g.since+growthPeriod {
+	if g := &s.in.growth; t.now < g.since+growthPeriod {
 		size += g.peak
 	}
 	t.windows[receiving].demand(t, s, size)

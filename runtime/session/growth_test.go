@@ -53,10 +53,10 @@ func TestWindowsFollowTheLink(t *testing.T) {
 			p := newBulkPair(t, c.roundTrip, c.rate)
 			p.send(100+12*c.roundTrip, "")
 			s := p.lane(0, "")
-			s.counters.resent = 0 // first contact repeats a frame
+			s.tx.resent = 0 // first contact repeats a frame
 			share := p.send(2500, "")
-			if window := s.sendWindow(p.sides[0]); share < 0.95 || window > c.window || s.counters.resent > 0 {
-				t.Errorf("%.2f of the link with a window of %d; %d resent", share, window, s.counters.resent)
+			if window := s.out.sendWindow(p.sides[0]); share < 0.95 || window > c.window || s.tx.resent > 0 {
+				t.Errorf("%.2f of the link with a window of %d; %d resent", share, window, s.tx.resent)
 			}
 		})
 	}
@@ -102,7 +102,7 @@ func TestEitherSideLimitsTheWindows(t *testing.T) {
 			limit(&p.sides[side].numbers)
 			expect := func(lane string, want int) {
 				t.Helper()
-				if got := p.lane(0, lane).sendWindow(p.sides[0]) - 1<<20; got != want {
+				if got := p.lane(0, lane).out.sendWindow(p.sides[0]) - 1<<20; got != want {
 					t.Errorf("limit on side %d: lane %s grew by %d, want %d", side, lane, got, want)
 				}
 			}
@@ -127,7 +127,7 @@ func TestAStalledListenerKeepsItsShareOfTheBudget(t *testing.T) {
 	p.arrive = nil
 	p.send(2000, "b")
 	receiver := p.sides[1]
-	held, offered := p.lane(1, "a").pendingCost, p.lane(1, "b").growth[receiving].extra
+	held, offered := p.lane(1, "a").in.pendingCost, p.lane(1, "b").in.growth.extra
 	if held < 8<<20 || held+offered > receiver.numbers.PeerWindow+bulkSize {
 		t.Errorf("one lane holds %d, and the other grew by %d", held, offered)
 	}
@@ -152,9 +152,9 @@ func TestGrownWindowsAreInTheSnapshot(t *testing.T) {
 	p := newBulkPair(t, 100, 50)
 	p.send(2000, "")
 	for side, d := range []direction{sending, receiving} {
-		want := p.lane(side, "").growth[d]
+		want := *p.sides[side].windows[d].growthOf(p.lane(side, ""))
 		p.restart(side, p.save(side))
-		if listed := p.sides[side].windows[d].sessions; len(listed) != 1 || listed[0].growth[d] != want {
+		if pool := &p.sides[side].windows[d]; len(pool.sessions) != 1 || *pool.growthOf(pool.sessions[0]) != want {
 			t.Errorf("side %d lost its growth of %d bytes", side, want.extra)
 		}
 	}

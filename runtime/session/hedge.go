@@ -131,21 +131,22 @@ func (pt *path) startHedge(t *Table) {
 }
 
 // arrivedBy notes the path of a frame whose chunks end at number last.
-func (s *Session) arrivedBy(t *Table, pt *path, last uint64) {
+func (tx *transmitter) arrivedBy(t *Table, pt *path, last uint64) {
 	if pt.relay == nil {
-		s.lastRelay = nil
+		tx.lastRelay = nil
 		pt.hedge.heard = t.now
 		return
 	}
+	seen := tx.session.in.rseen
 	// The relay overtook the channel, so the peer is hedging. A reply should not have to wait for a timeout of its own.
-	if d := s.use[0]; s.lastRelay == nil && s.rseen > 0 && last > s.rseen && d != nil && d.mayHedge() {
+	if d := tx.use[0]; tx.lastRelay == nil && seen > 0 && last > seen && d != nil && d.mayHedge() {
 		d.startHedge(t)
 	}
-	s.lastRelay = pt
+	tx.lastRelay = pt
 }
 
 // hedged reports whether the session uses a relay beside a good channel.
-func (s *Session) hedged() bool { return s.use[1] != nil && s.use[0] != nil && s.use[0].hedging() }
+func (l *pathList) hedged() bool { return l[1] != nil && l[0] != nil && l[0].hedging() }
 
 func (h *hedge) snapshot(c *snapshot.Codec) {
 	for _, v := range []*uint64{&h.since, &h.backoff, &h.notBefore} {

@@ -1,9 +1,6 @@
 package session
 
-import (
-	"github.com/hyroute/hyroute/runtime/frame"
-	"github.com/hyroute/hyroute/runtime/order"
-)
+import "github.com/hyroute/hyroute/runtime/order"
 
 // makeRoom drops sessions if a new one with p would exceed a limit. It reports whether there is room.
 func (t *Table) makeRoom(p *peer) bool {
@@ -60,14 +57,11 @@ func (t *Table) forget(list []*Session) {
 	for _, s := range list {
 		t.windows[sending].remove(s)
 		t.windows[receiving].remove(s)
-		s.dropExpired(t)
-		s.dropOpen(t)
-		s.dropBuffer(t)
+		s.out.dropExpired(t)
+		s.in.dropOpen(t)
+		s.in.dropBuffer(t)
 		t.sessions.Remove(s.id)
-		for _, cur := range s.cursors {
-			cur.leave()
-			cur.path.flight.forget(s.id, frame.MaxVarint)
-		}
+		s.tx.startOver()
 	}
 	updated := map[uint64]bool{}
 	for _, s := range list {
@@ -149,7 +143,8 @@ func (t *Table) sweep() {
 			if s.longUnused(t) {
 				unused = append(unused, s)
 			} else if s.settled() && t.now >= s.lastUse+shrinkAfter {
-				s.shrink(t)
+				s.out.shrink(t)
+				s.dropPartial(t)
 			}
 		}
 	}
@@ -193,36 +188,16 @@ func (s *Session) longUnused(t *Table) bool {
 		return false // the departure of a forgotten peer would go unnoticed
 	}
 	keep := t.numbers.Forget
-	if s.pinc == 0 {
+	if s.handshake.pinc == 0 {
 		keep = min(keep, shrinkAfter) // the peer never answered
 	}
 	return t.now >= s.lastUse+keep && !s.awaited() && !s.carriesPings()
 }
 
-// shrink frees the expired messages of a settled session, and the incomplete messages from the peer.
-func (s *Session) shrink(t *Table) {
-	s.dropExpired(t)
-	s.queue = fifo[*message]{}
-	s.limits = flowControl{}
-	s.dropPartial(t)
-}
-
-// dropExpired frees the outstanding messages, all of which must have their outcome.
-func (s *Session) dropExpired(t *Table) {
-	if s.outstanding.len() > 0 {
-		for _, m := range s.outstanding.list() {
-			s.erase(m)
-			m.leave(t, Expired, true)
-		}
-		s.chunks.compact(s.next-1, 0)
-	}
-	s.outstanding = fifo[*message]{}
-}
-
 // dropPartial frees incomplete messages. The session continues as after a restore, so the peer sends them again.
 func (s *Session) dropPartial(t *Table) {
-	if s.open.begun || s.buffer.count > 0 {
-		s.continueAfter(t, s.rinc, s.handedOver())
+	if s.in.open.begun || s.in.buffer.count > 0 {
+		s.in.continueAfter(t, s.in.rinc, s.in.handedOver())
 		s.restoreSending(t)
 		t.touch(s.peer)
 	}
@@ -231,7 +206,7 @@ func (s *Session) dropPartial(t *Table) {
 // partialBytes returns the size of the incomplete messages held for the peer.
 func (p *peer) partialBytes() (n int) {
 	for _, s := range p.sessions {
-		n += s.open.size + s.bufferCost
+		n += s.in.open.size + s.in.bufferCost
 	}
 	return n
 }

@@ -1,7 +1,5 @@
 package session
 
-import "github.com/hyroute/hyroute/runtime/frame"
-
 // An incarnation identifies one send stream. Its upper 52 bits are a run ID: 40 bits of clock in ticks of
 // 16 ms, and 12 random bits. Its lower 12 bits count the resets within that run. Incarnations are ordered as
 // numbers, and 0 means none.
@@ -39,17 +37,4 @@ func (t *Table) nextIncarnation(inc, above uint64) uint64 {
 		next = run<<resetBits | 1
 	}
 	return next
-}
-
-// tags caches the short-frame tags, one for each direction, of a pair of incarnations.
-type tags struct {
-	mine, peers uint64
-	out, in     uint32
-}
-
-func (s *Session) tag() *tags {
-	if x := &s.tags; x.mine != s.inc || x.peers != s.pinc {
-		*x = tags{s.inc, s.pinc, frame.Tag(s.inc, s.pinc), frame.Tag(s.pinc, s.inc)}
-	}
-	return &s.tags
 }

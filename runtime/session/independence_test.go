@@ -267,7 +267,7 @@ func TestAbsentPeersHoldLimitedPartialMessages(t *testing.T) {
 		receiver := p.sides[1]
 		other := receiver.findOrAddPeer(address.MustParse("runtime://d/other"))
 		other.gone = true
-		other.session(receiver, Key{Set: Relay}).open.size = heldByOthers
+		other.session(receiver, Key{Set: Relay}).in.open.size = heldByOthers
 		p.offer(Message{Msg: 2, To: healthy, Size: 5_000_000})
 		p.until(p.now + 150)
 		p.mail = nil

@@ -38,7 +38,7 @@ func (p *peer) withKey(key Key) *Session {
 // withTag returns the session whose short frames from the peer have this tag, or nil.
 func (p *peer) withTag(tag uint32) *Session {
 	for _, s := range p.active() {
-		if s.pinc != 0 && s.tag().in == tag {
+		if s.handshake.pinc != 0 && s.handshake.tag().in == tag {
 			return s
 		}
 	}
@@ -55,7 +55,7 @@ func (x *laneIndex) activate(s *Session) {
 		return
 	}
 	delete(x.byKey, s.key)
-	delete(x.byTag, s.tag().in)
+	delete(x.byTag, s.handshake.tag().in)
 	x.active = append(x.active, nil)
 	copy(x.active[at+1:], x.active[at:])
 	x.active[at] = s
@@ -83,19 +83,19 @@ func (p *peer) indexLanes(t *Table) {
 	x := p.lanes
 	active := x.active[:1]
 	for _, s := range x.active[1:] {
-		if s.hasWork(t) || s.use != x.paths[s.key.Set&(Relay|Direct)] {
+		if s.hasWork(t) || s.tx.use != x.paths[s.key.Set&(Relay|Direct)] {
 			active = append(active, s)
 			continue
 		}
 		x.byKey[s.key] = s
-		x.byTag[s.tag().in] = s
+		x.byTag[s.handshake.tag().in] = s
 	}
 	x.active = active
 }
 
 // hasWork reports whether a Flush, now or later, could send something for the session or change it.
 func (s *Session) hasWork(t *Table) bool {
-	frameDue := s.ackAt != 0 || s.helloDue || s.acks.due || s.growth[receiving].announce
-	timerRuns := s.rtoAt != 0 || s.inquiry.at != 0 || s.bulk.until != 0 || s.limits.overtakeAt > t.now
-	return !s.idle() || s.pinc == 0 || s.probe.returned != 0 || frameDue || timerRuns
+	frameDue := s.in.ack.at != 0 || s.handshake.helloDue || s.in.takenDue || s.in.growth.announce
+	timerRuns := s.tx.rtoAt != 0 || s.tx.inquiry.at != 0 || s.tx.bulk.until != 0 || s.out.limits.overtakeAt > t.now
+	return !s.idle() || s.handshake.pinc == 0 || s.out.probe.returned != 0 || frameDue || timerRuns
 }

@@ -107,7 +107,7 @@ func (x *transfer) send(size int, lanes ...string) uint64 {
 		busy = false
 		for _, lane := range lanes {
 			session := func() *Session { return e.table.peers[e.peer].session(e.table, Key{Relay | Direct, lane}) }
-			for ; left[lane] > 0 && !x.frozen[0] && session().queue.len() < 16; left[lane] -= filePiece {
+			for ; left[lane] > 0 && !x.frozen[0] && session().out.queue.len() < 16; left[lane] -= filePiece {
 				e.post(filePiece, 3_000_000, lane, 0)
 				x.arm(e)
 			}

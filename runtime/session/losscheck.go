@@ -12,27 +12,27 @@ type lossCheck struct {
 
 // checkForLoss sends a PING behind the unseen chunks on relay pt. It goes in this session, so that the answer has this
 // session's seen.
-func (s *Session) checkForLoss(t *Table, pt *path) {
-	cur := s.cursor(pt)
-	if cur.at <= s.seen || !pt.open() {
+func (tx *transmitter) checkForLoss(t *Table, pt *path) {
+	cur := tx.cursor(pt)
+	if cur.at <= tx.out.seen || !pt.open() {
 		return
 	}
-	if cur.check.through <= s.seen {
+	if cur.check.through <= tx.out.seen {
 		cur.check = lossCheck{through: cur.at, sentBytes: pt.flight.sentBytes}
 	}
-	s.transmitBare(t, pt, bareFrame{ping: pt.newPing(t, false)})
+	tx.session.transmitBare(t, pt, bareFrame{ping: pt.newPing(t, false)})
 }
 
 // finishLossCheck resends the unseen chunks if the answer to PING p shows that some of them were lost.
-func (s *Session) finishLossCheck(t *Table, pt *path, p ping) {
-	cur := s.cursor(pt)
+func (tx *transmitter) finishLossCheck(t *Table, pt *path, p ping) {
+	cur := tx.cursor(pt)
 	if cur.check.through == 0 || p.sentBytes < cur.check.sentBytes {
 		return
 	}
-	lost := s.seen < cur.check.through
+	lost := tx.out.seen < cur.check.through
 	cur.check = lossCheck{}
 	if lost {
-		s.rewind(pt)
+		tx.rewind(pt)
 		pt.flight.loseAll()
 	}
 }

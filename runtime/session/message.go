@@ -29,36 +29,6 @@ type message struct {
 	settled  bool
 }
 
-// post queues m and returns "", or returns the reason for rejecting it.
-func (s *Session) post(t *Table, m Message) (reason string) {
-	n := &t.numbers
-	r := s.limits.receiverOf(&m)
-	switch {
-	case s.superseded:
-		return "superseded"
-	case m.Size > min(t.numbers.Largest, s.largest)+Preface:
-		return "too-big"
-	case !r.admits(n, m.Size), s.queue.len() >= sharedLimits*n.QueueLength,
-		s.queueBytes+m.Size > sharedLimits*n.QueueBytes+2*n.Largest:
-		return "too-many"
-	}
-	s.bulk.barred = m.Direct || s.bulk.barred && !s.idle()
-	q := t.spare.Take()
-	if q == nil {
-		q = new(message)
-	}
-	*q = message{Message: m, id: t.id(), session: s, receiver: r, at: m.Deadline}
-	s.queue.add(q)
-	s.queueBytes += m.Size
-	s.limits.queued(n, q)
-	if t.now >= s.lastUse+probeAfterIdle {
-		s.suspectRestart()
-	}
-	s.lastUse = t.now
-	t.deadlines.Add(q.at, q.id, q)
-	return ""
-}
-
 // settle emits the message's outcome, unless it has one already.
 func (m *message) settle(t *Table, o Outcome, maybe bool) {
 	if !m.settled {
@@ -97,112 +67,12 @@ func (m *message) expire(t *Table) {
 	t.touchSession(s)
 	switch {
 	case m.begin == 0:
-		s.unqueue(t, m)
+		s.out.unqueue(t, m)
 		m.settle(t, Expired, false)
-	case m == s.part:
-		s.cancelPart(t, Expired)
+	case m == s.out.part:
+		s.out.cancelPart(t, Expired)
 	default:
-		s.makeTombstones(m)
-		m.settle(t, Expired, !s.probe.cancels(m))
+		s.out.makeTombstones(m)
+		m.settle(t, Expired, !s.out.probe.cancels(m))
 	}
-}
-
-// cancelPart settles the partly sent message as not delivered. A final tombstone tells the receiver that the rest will
-// not come.
-func (s *Session) cancelPart(t *Table, outcome Outcome) {
-	m := s.part
-	s.part = nil
-	s.makeTombstones(m)
-	s.number(t, chunk{flags: tombEnd, message: m})
-	m.end = s.next - 1
-	s.outstanding.add(m)
-	m.settle(t, outcome, false)
-}
-
-// settleMoved settles, in order, the messages in flight to an endpoint that has moved away from a peer that is gone.
-// Those that cannot have been delivered are Unsent, so that they follow the endpoint.
-func (s *Session) settleMoved(t *Table, entity address.Address) {
-	for _, m := range s.outstanding.list() {
-		if !m.settled && m.To.Within(entity) {
-			s.makeTombstones(m)
-			if s.probe.cancels(m) {
-				m.settle(t, Unsent, false)
-			} else {
-				m.settle(t, ExpiredNoRuntime, true)
-			}
-		}
-	}
-	if m := s.part; m != nil && m.To.Within(entity) {
-		s.cancelPart(t, Unsent)
-	}
-}
-
-func (s *Session) unqueue(t *Table, m *message) {
-	for i, q := range s.queue.list() {
-		if q == m {
-			s.dequeue(t, i)
-			return
-		}
-	}
-}
-
-func (s *Session) dequeue(t *Table, i int) {
-	m := s.queue.list()[i]
-	s.queue.remove(i)
-	s.queueBytes -= m.Size
-	s.limits.unqueued(&t.numbers, m, i)
-	if i < s.restoredQueued {
-		s.restoredQueued--
-	}
-	if s.queue.len() == 0 {
-		s.limits.overtakeAt = 0
-	}
-}
-
-// makeTombstones turns all chunks of m into tombstones, so that its content is no longer needed.
-func (s *Session) makeTombstones(m *message) {
-	for n := max(m.begin, s.base+1); n < s.next; n++ {
-		c := s.chunks.at(n)
-		if c.message != m {
-			break
-		}
-		cost := c.length
-		c.flags |= tomb
-		c.offset = 0
-		c.length = 0
-		s.undoneCost -= cost
-		if n > s.seen {
-			s.unseenCost -= cost
-		}
-	}
-}
-
-// erase turns m into tombstones, and removes the references to it from its chunks.
-func (s *Session) erase(m *message) {
-	s.makeTombstones(m)
-	for i := max(m.begin, s.base+1); i <= m.end; i++ {
-		*s.chunks.at(i) = chunk{flags: tomb}
-	}
-}
-
-// abandon settles all posted messages with outcome o, drops them, and starts a new stream.
-func (s *Session) abandon(t *Table, o Outcome) {
-	duplicate := o == Superseded // the duplicate may have restored these queued messages, and may deliver them
-	returned := o == Legacy || o == Discarded || (o == PeerForbidden || o == NotEncrypted) && s.probe.frames == 0
-	for _, m := range s.outstanding.list() {
-		m.leave(t, o, !returned)
-	}
-	if s.part != nil {
-		s.part.settle(t, o, duplicate)
-	}
-	for _, m := range s.queue.list() {
-		m.settle(t, o, duplicate)
-	}
-	s.outstanding = fifo[*message]{}
-	s.part = nil
-	s.queue = fifo[*message]{}
-	s.queueBytes = 0
-	s.restoredQueued = 0
-	s.startOver(t, 0)
-	t.touch(s.peer)
 }

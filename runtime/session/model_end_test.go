@@ -178,8 +178,9 @@ func (e *modelEnd) run() {
 		}
 		if e.side == 0 { // these walks are too short for compaction to start by itself
 			for _, s := range e.table.sessions.Values() {
-				s.chunks.compact(s.seen, 0)
-				s.compactDefined(0)
+				s.out.chunks.compact(s.out.seen, 0)
+				s.in.flows.trim(s.in.done())
+				s.in.flows.compact(s.in.pending.list(), 0)
 			}
 		}
 		e.wake = e.table.Wake()

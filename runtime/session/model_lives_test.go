@@ -188,7 +188,7 @@ func (w *lives) step() {
 func (w *lives) superseded() bool {
 	for _, e := range w.ends {
 		for _, s := range e.table.sessions.Values() {
-			if s.superseded {
+			if s.handshake.superseded {
 				return true
 			}
 		}
@@ -215,16 +215,17 @@ func (w *lives) finish(t *testing.T, seed uint64) {
 			w.fail("side %d: %d bytes are still held", i, e.heldBytes())
 		}
 		for _, s := range inSessions(e.table) {
-			if w.err == "" && !over && s.next > 1 && (s.long() || s.base != s.next-1 || len(s.restoredPending) > 0) {
-				w.fail("settles: side %d, lane %q: knows %v, base %d, next %d, remembers %d", i, s.key.Lane, s.knows, s.base, s.next, len(s.restoredPending))
+			unsettled := s.long() || s.out.base != s.out.next-1 || len(s.in.restoredPending) > 0
+			if w.err == "" && !over && s.out.next > 1 && unsettled {
+				w.fail("settles: side %d, lane %q: knows %v, base %d, next %d, remembers %d",
+					i, s.key.Lane, s.handshake.knows, s.out.base, s.out.next, len(s.in.restoredPending))
 			}
 		}
 	}
 	if w.err != "" {
 		for i, e := range w.ends {
 			for _, s := range inSessions(e.table) {
-				t.Logf("side %d, lane %q: inc %x continues %x knows %v hello %v, base %d next %d seen %d, queue %d old %d part %v, pinc %x, rinc %x rseen %d done %d, known %v owed %v open %+v buffer %d (%d)",
-					i, s.key.Lane, s.inc, s.continues, s.knows, s.forceLong, s.base, s.next, s.seen, s.queue.len(), s.restoredQueued, s.part != nil, s.pinc, s.rinc, s.rseen, s.done(), s.restoredPending, s.pending.list(), s.open, s.buffer.count, s.bufferCost)
+				t.Logf("side %d, lane %q:\n%+v\n%+v\n%+v", i, s.key.Lane, s.handshake, s.out, s.in)
 			}
 		}
 	}
@@ -235,7 +236,7 @@ func (w *lives) finish(t *testing.T, seed uint64) {
 func mostContinued(t *Table) int {
 	n := 0
 	for _, s := range inSessions(t) {
-		n = max(n, len(s.continues))
+		n = max(n, len(s.handshake.continues))
 	}
 	return n
 }

@@ -105,7 +105,7 @@ func (t *Table) ChannelGone(stub uint64, reason string) {
 		}
 	}
 	for _, s := range p.sessions {
-		s.forgetCursor(pt)
+		s.tx.forgetCursor(pt)
 	}
 	p.pathReason = reason
 	t.touch(p)
@@ -293,7 +293,7 @@ func (pt *path) becomeGood(t *Table, why string) {
 	pt.failuresCleared = pt.history().fails == 0
 	pt.peer.pathReason = why
 	for _, s := range pt.peer.sessions {
-		s.rewind(pt)
+		s.tx.rewind(pt)
 	}
 }
 

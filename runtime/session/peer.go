@@ -98,8 +98,7 @@ func (p *peer) sessionOf(t *Table, h *frame.Header) *Session {
 	}
 	t.touch(p)
 	for _, s := range p.sessions[1:] {
-		s.forceLong = true
-		s.helloDue = true
+		s.handshake.scheduleHello()
 	}
 	return p.sessions[0]
 }
@@ -112,9 +111,11 @@ func (p *peer) sessionOf(t *Table, h *frame.Header) *Session {
 // no second probe, which would delay them each time the new run first uses a lane.
 func (p *peer) suspectStateLoss(forgotten *Session, wasSuspected bool) {
 	for _, s := range p.sessions {
-		if s != forgotten && s.pinc != 0 {
-			s.forceLong = true
-			s.helloDue = s.helloDue || s.unseen()
+		if s != forgotten && s.handshake.pinc != 0 {
+			s.handshake.requireHello()
+			if s.unseen() {
+				s.handshake.scheduleFrame()
+			}
 			if !wasSuspected {
 				s.suspectRestart()
 			}
@@ -128,7 +129,7 @@ func (p *peer) hasTraffic(t *Table) bool {
 		return true
 	}
 	for _, s := range p.active() {
-		if s.awaitsAck() || s.probing() {
+		if s.tx.awaitsAck() || s.probing() {
 			return true
 		}
 	}
@@ -151,7 +152,7 @@ func (p *peer) markPresent(t *Table, why string) {
 		pt.pausedUntil = 0
 	}
 	for _, s := range p.sessions {
-		s.probe.resetTimer()
+		s.out.probe.resetTimer()
 	}
 }
 
@@ -184,9 +185,9 @@ func (t *Table) Moved(url, entity address.Address) {
 	}
 	for _, s := range p.sessions {
 		if p.gone {
-			s.settleMoved(t, entity)
+			s.out.settleMoved(t, entity)
 		}
-		s.giveBack(t, entity)
+		s.out.giveBack(t, entity)
 	}
 	t.touch(p)
 }
@@ -274,7 +275,7 @@ func (p *peer) decides(t *Table) bool { return t.self.Less(p.url) }
 // prepare runs the peer's timers and chooses its sessions' paths. Flush calls it before sending chunks.
 func (p *peer) prepare(t *Table) {
 	for _, s := range p.active() {
-		s.checkRTO(t)
+		s.tx.checkRTO(t)
 	}
 	// updateState may remove pt, but ChannelGone does not modify the slice being iterated.
 	for _, pt := range p.channels {
@@ -296,7 +297,7 @@ func (p *peer) prepare(t *Table) {
 		p.checkLanePaths(t)
 	}
 	for _, s := range p.active() {
-		s.choosePaths(t)
+		s.tx.choosePaths(t)
 	}
 }
 
@@ -304,7 +305,7 @@ func (p *peer) prepare(t *Table) {
 // chunks.
 func (p *peer) sendBareFrames(t *Table) {
 	for _, s := range p.active() {
-		s.inquire(t)
+		s.tx.inquire(t)
 		s.sendProbe(t)
 	}
 	// PINGs follow the chunks, so that an answer shows that those chunks got through.

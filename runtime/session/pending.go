@@ -1,9 +1,6 @@
 package session
 
-import (
-	"github.com/hyroute/hyroute/runtime/frame"
-	"github.com/hyroute/hyroute/runtime/order"
-)
+import "github.com/hyroute/hyroute/runtime/order"
 
 // pendingReceipt is a received message that keeps done from advancing. Either no listener has taken the message yet, or
 // it was refused and its sender has not seen the refusal.
@@ -26,19 +23,29 @@ const (
 	taken                        // finished, so done may pass it
 )
 
-// restorePending restores the entry of a message that an earlier run had already taken or refused.
-func (s *Session) restorePending(t *Table, entry pendingReceipt) {
-	if entry.code == RefuseMoved {
-		s.markMoved(entry.flow, entry.begin)
+// awaited reports whether a listener has a message.
+func (in *receiveHalf) awaited() bool {
+	for _, receipt := range in.pending.list() {
+		if receipt.state == handed {
+			return true
+		}
 	}
-	s.pending.add(entry)
-	s.pendingCost += entry.cost
-	s.releaseSeenRefusals(t)
+	return false
+}
+
+// restorePending restores the entry of a message that an earlier run had already taken or refused.
+func (in *receiveHalf) restorePending(t *Table, entry pendingReceipt) {
+	if entry.code == RefuseMoved {
+		in.flows.markMoved(entry.flow, entry.begin)
+	}
+	in.pending.add(entry)
+	in.pendingCost += entry.cost
+	in.releaseSeenRefusals(t)
 }
 
 // markTaken marks messages as taken. It is fastest in the usual case that the receipts are in stream order.
-func (s *Session) markTaken(t *Table, receipts []Receipt) {
-	list := s.pending.list()
+func (in *receiveHalf) markTaken(t *Table, receipts []Receipt) {
+	list := in.pending.list()
 	next := 0
 	changed := 0
 	for i := range receipts {
@@ -52,30 +59,30 @@ func (s *Session) markTaken(t *Table, receipts []Receipt) {
 			changed = max(changed, next)
 		}
 	}
-	s.settlePending(t, changed)
+	in.settlePending(t, changed)
 }
 
 // takeAll counts everything that was received as taken, so that done shows the peer how far this side has got.
-func (s *Session) takeAll(t *Table) {
-	if end := s.handledEnd(); end > s.rseen {
-		s.dropOpen(t)
-		s.dropBuffer(t)
-		s.rseen = end
-		s.restoredPending = nil
+func (in *receiveHalf) takeAll(t *Table) {
+	if end := in.handledEnd(); end > in.rseen {
+		in.dropOpen(t)
+		in.dropBuffer(t)
+		in.rseen = end
+		in.restoredPending = nil
 	}
-	list := s.pending.list()
+	list := in.pending.list()
 	for i := range list {
 		list[i].state = taken
 	}
-	s.settlePending(t, len(list))
+	in.settlePending(t, len(list))
 }
 
 // settlePending removes the taken messages among the first n entries of pending. Those at the front advance done, and
 // those behind a pending entry are acknowledged by a TAKEN chunk.
-func (s *Session) settlePending(t *Table, n int) {
+func (in *receiveHalf) settlePending(t *Table, n int) {
 	kept := 0
-	list := s.pending.list()
-	done := s.done()
+	list := in.pending.list()
+	done := in.done()
 	for i := range list[:n] {
 		if list[i].state != taken {
 			if kept != i {
@@ -84,73 +91,18 @@ func (s *Session) settlePending(t *Table, n int) {
 			kept++
 			continue
 		}
-		s.pendingCost -= list[i].cost
+		in.pendingCost -= list[i].cost
 		if kept > 0 {
-			s.acks.takenEnd = max(s.acks.takenEnd, list[i].end)
-			s.reportBehind(kept - 1)
+			in.takenEnd = max(in.takenEnd, list[i].end)
+			in.reportBehind(kept - 1)
 		}
 	}
-	s.pending.cut(kept, n)
+	in.pending.cut(kept, n)
 	if kept > 0 && kept < n {
-		s.compactDefined(t.numbers.Flows)
+		in.flows.trim(in.done())
+		in.flows.compact(in.pending.list(), t.numbers.Flows)
 	}
-	if s.done() == done {
-		return
+	if after := in.done(); after != done {
+		in.ack.doneAdvanced(t, done, after, in.pending.len() > 0)
 	}
-	// A sender that waits for a single message is answered at once. In a burst, acknowledgements are spaced out.
-	switch {
-	case s.pending.len() == 0 && s.ackEarly(t), done < s.ackNow.asked && s.ackNow.asked <= s.done():
-		s.ackBy(t.now)
-	case s.ackLater.received.coversAfter(done):
-		s.ackBy(t.now + t.numbers.AckLater)
-	case s.ackChunks > 1:
-		s.ackBy(max(t.now, s.lastFrameAt+t.numbers.AckStream))
-	default:
-		s.ackBy(max(t.now, s.lastFrameAt+t.numbers.AckPause))
-	}
-}
-
-func (s *Session) refuse(end uint64, code uint8) {
-	list := s.pending.list()
-	for i := range list {
-		if o := &list[i]; o.end == end && o.state == handed {
-			o.state = refusing
-			o.code = code
-			if code == RefuseMoved {
-				s.markMoved(o.flow, o.begin)
-			}
-			s.controls = append(s.controls, s.refusal(o))
-			return
-		}
-	}
-}
-
-func (s *Session) refusal(o *pendingReceipt) chunk {
-	code := o.code
-	if o.again {
-		code |= refuseAgain
-	}
-	return chunk{flags: frame.Refuse, control: &controlFields{inc: s.rinc, end: o.end, code: code}}
-}
-
-func (s *Session) refusalNumbered(end, number uint64) {
-	for _, list := range [][]pendingReceipt{s.pending.list(), s.restoredPending} {
-		for i := range list {
-			if o := &list[i]; o.end == end && o.state == refusing {
-				o.refusalAt = number
-			}
-		}
-	}
-}
-
-// releaseSeenRefusals advances done past the refused messages whose REFUSE chunk the peer has seen. Advancing earlier
-// would report them as delivered.
-func (s *Session) releaseSeenRefusals(t *Table) {
-	list := s.pending.list()
-	for i := range list {
-		if o := &list[i]; o.state == refusing && o.refusalAt != 0 && o.refusalAt <= s.seen {
-			o.state = taken
-		}
-	}
-	s.settlePending(t, len(list))
 }

@@ -124,7 +124,7 @@ func (pt *path) sendTimingPing(t *Table) {
 func (pt *path) timedByPing(t *Table, p ping) {
 	needed := pt.flight.applySample(t, congestion.Sample{At: p.at, Since: p.since, Bytes: p.ahead}, pt.relay != nil)
 	for _, s := range pt.peer.active() {
-		if s.bulk.until != 0 && s.use.has(pt) {
+		if s.tx.bulk.until != 0 && s.tx.use.has(pt) {
 			s.demandSendWindow(t, needed)
 		}
 	}
@@ -174,18 +174,18 @@ func (pt *path) relayPingDue(t *Table) uint64 {
 	pause := t.numbers.Ping
 	for _, s := range pt.peer.active() {
 		// No PING is needed before the peer has answered: the answer to the first frame measures the first round trip.
-		if !s.knows || !s.use.has(pt) {
+		if !s.handshake.knows || !s.tx.use.has(pt) {
 			continue
 		}
 		// A peer of an earlier release sends its acknowledgements on the dead channel, but answers a PING on the path
 		// that brought the PING.
-		hedged := s.hedged() && (s.unseen() || s.awaitsDone())
-		if !hedged && (s.use[0] != pt || !s.awaitsAck()) {
+		hedged := s.tx.use.hedged() && (s.unseen() || s.tx.awaitsDone())
+		if !hedged && (s.tx.use[0] != pt || !s.tx.awaitsAck()) {
 			continue
 		}
 		// A lone relay that is late is probably overloaded. The retransmission timeout asks again, and the node says
 		// when the peer has replaced its socket.
-		if s.overdueOn(pt) || s.onlyWaitsOn(t, pt) {
+		if s.tx.overdueOn(pt) || s.tx.onlyWaitsOn(t, pt) {
 			continue
 		}
 		wanted = true
@@ -194,7 +194,7 @@ func (pt *path) relayPingDue(t *Table) uint64 {
 			pause = 0 // the answer is an acknowledgement without the usual delay
 		case pt.unanswered == 0 && (hedged || pt.flight.stuck(t)):
 			pause = min(pause, t.numbers.AckDelay)
-		case s.rto != 0 && pt.unanswered < fastPings && !s.usesLoneRelay():
+		case s.tx.rto != 0 && pt.unanswered < fastPings && !s.tx.use.usesLoneRelay():
 			pause = min(pause, max(fastPing, pt.srtt/2))
 		}
 	}
@@ -207,16 +207,16 @@ func (pt *path) relayPingDue(t *Table) uint64 {
 }
 
 // overdueOn reports whether pt is the session's lone relay, and has left a PING unanswered after a timeout.
-func (s *Session) overdueOn(pt *path) bool {
-	return s.rto != 0 && len(pt.pings) > 0 && s.use[0] == pt && s.usesLoneRelay()
+func (tx *transmitter) overdueOn(pt *path) bool {
+	return tx.rto != 0 && len(pt.pings) > 0 && tx.use[0] == pt && tx.use.usesLoneRelay()
 }
 
 // onlyWaitsOn reports whether the session has sent its few messages on a lone relay that answers late, and a PING is
 // unanswered. overdueOn misses that, because each late acknowledgement restarts the timeout.
-func (s *Session) onlyWaitsOn(t *Table, pt *path) bool {
+func (tx *transmitter) onlyWaitsOn(t *Table, pt *path) bool {
 	const few = 16 // a steady flow needs the PINGs to measure its path
-	quiet := s.queue.len() == 0 && s.part == nil && s.outstanding.len() <= few
-	return quiet && pt.answersLate(t) && s.usesLoneRelay()
+	quiet := !tx.out.hasUnnumbered() && tx.out.outstanding.len() <= few
+	return quiet && pt.answersLate(t) && tx.use.usesLoneRelay()
 }
 
 // answersLate reports whether a PING is unanswered, on a path that has recently needed more than MinRTO for one.
@@ -235,7 +235,7 @@ func (pt *path) mayHaveLostNotice(t *Table) bool {
 		return false
 	}
 	for _, s := range pt.peer.active() {
-		if s.overdueOn(pt) {
+		if s.tx.overdueOn(pt) {
 			return true
 		}
 	}
@@ -268,7 +268,7 @@ func (pt *path) receivePong(t *Table, nonce uint32) (answered ping, known bool) 
 func (pt *path) recoverLoss(t *Table) {
 	pt.flight.loseAll()
 	for _, s := range pt.peer.sessions {
-		s.lostBy(t, pt)
+		s.tx.lostBy(t, pt)
 	}
 }
 

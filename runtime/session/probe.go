@@ -19,6 +19,18 @@ type restartProbe struct {
 	frames   uint64 // frames with chunks that this stream sent and the node did not return
 }
 
+func (p *restartProbe) setPending(pending bool) { p.pending = pending }
+
+func (p *restartProbe) countFrame() { p.frames++ }
+
+func (p *restartProbe) repeatAt(at uint64) {
+	p.at = at
+	p.tries++
+}
+
+// assumeSent starts anew, when it is unknown how often a previous run has sent the chunks up to last.
+func (p *restartProbe) assumeSent(last uint64) { *p = restartProbe{resent: last, frames: 1} }
+
 func (p *restartProbe) resetTimer() {
 	p.at = 0
 	p.tries = 0
@@ -59,35 +71,34 @@ func (p *restartProbe) cancels(m *message) bool {
 // suspectRestart starts holding back messages. It does not hold those of a session that was never used, unless the peer
 // is known to be absent.
 func (s *Session) suspectRestart() {
-	s.probe.pending = s.pinc != 0 || s.probe.frames > 0 || s.peer.absent
+	s.out.probe.setPending(s.handshake.pinc != 0 || s.out.probe.frames > 0 || s.peer.absent)
 }
 
 // probing reports whether messages are held back until the peer answers.
 func (s *Session) probing() bool {
-	return s.probe.pending && (s.queue.len() > 0 || s.probe.returned != 0 && !s.suspended())
+	return s.out.probe.pending && (s.out.queue.len() > 0 || s.out.probe.returned != 0 && !s.suspended())
 }
 
 // sendProbe sends a hello with a PING if one is due. The peer answers such a frame even if it has lost the session.
 func (s *Session) sendProbe(t *Table) {
 	if !s.probing() {
-		s.probe.resetTimer()
+		s.out.probe.resetTimer()
 		return
 	}
-	if t.now < s.probe.at {
+	if t.now < s.out.probe.at {
 		return
 	}
-	for _, pt := range s.use {
+	for _, pt := range s.tx.use {
 		if pt != nil && pt.open() {
-			s.forceLong = true
+			s.handshake.requireHello()
 			s.transmitBare(t, pt, bareFrame{ping: pt.newPing(t, false)})
 		}
 	}
-	pause := s.probe.pauseAfterLoss(t)
-	if s.usesLoneRelay() && !s.peer.absent { // the node reports a loss, so the answer is probably only late
-		pause = min(t.numbers.MinRTO<<min(s.probe.tries, 16), t.numbers.MaxRTO)
+	pause := s.out.probe.pauseAfterLoss(t)
+	if s.tx.use.usesLoneRelay() && !s.peer.absent { // the node reports a loss, so the answer is probably only late
+		pause = min(t.numbers.MinRTO<<min(s.out.probe.tries, 16), t.numbers.MaxRTO)
 	}
-	s.probe.at = t.now + pause
-	s.probe.tries++
+	s.out.probe.repeatAt(t.now + pause)
 }
 
 // Returned records that the node did not forward a frame. head is the start of that frame, as the NOTICE quotes it.
@@ -100,16 +111,21 @@ func (t *Table) Returned(stub, handle, reason uint64, head []byte) {
 		return
 	}
 	for _, s := range p.sessions {
-		switch x := &s.probe; {
-		case q.Src == s.inc && x.frames > 0:
-			x.frames--
-		case barred:
-		case q.Tag != s.tag().out || q.First <= max(x.resent, s.seen) || q.Last >= s.next:
-		case x.returned == 0:
-			x.returned = q.First
-			x.through = q.Last
-		case q.First == x.through+1:
-			x.through = q.Last
-		}
+		s.out.noteReturned(q, barred)
+	}
+}
+
+// noteReturned records a returned frame, if it is one of this stream. barred means that the node refused the frame.
+func (out *sendHalf) noteReturned(q frame.Quote, barred bool) {
+	switch x := &out.probe; {
+	case q.Src == out.handshake.inc && x.frames > 0:
+		x.frames--
+	case barred:
+	case q.Tag != out.handshake.tag().out || q.First <= max(x.resent, out.seen) || q.Last >= out.next:
+	case x.returned == 0:
+		x.returned = q.First
+		x.through = q.Last
+	case q.First == x.through+1:
+		x.through = q.Last
 	}
 }

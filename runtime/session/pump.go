@@ -33,7 +33,7 @@ func (t *Table) pump(peers []*peer) []*peer {
 func (p *peer) pump(t *Table) {
 	p.visited = true
 	for _, s := range p.active() {
-		s.pump(t)
+		s.tx.pump(t)
 	}
 	for _, pt := range p.channels {
 		pt.pumpChannel(t)
@@ -44,14 +44,14 @@ func (p *peer) pump(t *Table) {
 }
 
 // pump queues the session on its paths. A few bytes for which nobody has to wait skip the schedulers.
-func (s *Session) pump(t *Table) {
-	for _, pt := range s.use {
-		if pt != nil && s.isQuiet() && pt.isUncontended() && s.unsent(t, s.cursor(pt)) > 0 && s.maySend(t, pt) {
-			s.sendChunks(t, pt)
+func (tx *transmitter) pump(t *Table) {
+	for _, pt := range tx.use {
+		if pt != nil && tx.out.isQuiet() && pt.isUncontended() && tx.unsent(t, tx.cursor(pt)) > 0 && tx.maySend(t, pt) {
+			tx.sendChunks(t, pt)
 		}
 	}
-	for i := range s.cursors {
-		s.queueAtPath(t, &s.cursors[i])
+	for i := range tx.cursors {
+		tx.queueAtPath(t, &tx.cursors[i])
 	}
 }
 
@@ -90,35 +90,35 @@ func (pt *path) sendNext(t *Table) int {
 	}
 	s := x.session
 	bytes := 0
-	if !s.isHeld(t, pt) { // another session may have used up the grant
-		bytes = s.sendChunks(t, pt)
+	if !s.tx.isHeld(t, pt) { // another session may have used up the grant
+		bytes = s.tx.sendChunks(t, pt)
 	}
 	if bytes == 0 {
 		pt.waiting.pause(x)
 		return 0
 	}
 	pt.waiting.sent(x, bytes, 1)
-	s.queueAtPath(t, s.cursor(pt))
+	s.tx.queueAtPath(t, s.tx.cursor(pt))
 	return bytes
 }
 
 // queueAtPath updates the session's place among those that wait for the cursor's path.
-func (s *Session) queueAtPath(t *Table, cur *cursor) {
+func (tx *transmitter) queueAtPath(t *Table, cur *cursor) {
 	pt := cur.path
-	backlog := s.unsent(t, cur)
+	backlog := tx.unsent(t, cur)
 	if backlog == 0 {
 		cur.leave()
 		return
 	}
 	if cur.turn == nil {
-		cur.turn = s.newTurn()
+		cur.turn = tx.session.newTurn()
 	}
-	if s.isHeld(t, pt) {
+	if tx.isHeld(t, pt) {
 		pt.waiting.pause(cur.turn)
 		return
 	}
 	d := demand{bytes: min(backlog, pt.frameSize(t)), weight: 1, rank: backlog}
-	if s.isQuiet() {
+	if tx.out.isQuiet() {
 		d.rank = quietRank
 	}
 	pt.waiting.wait(cur.turn, d)
@@ -157,62 +157,63 @@ func (pt *path) awaitRelay() {
 }
 
 // unsent estimates the bytes that the session has for the cursor's path. It is 0 if a window holds them back.
-func (s *Session) unsent(t *Table, cur *cursor) int {
+func (tx *transmitter) unsent(t *Table, cur *cursor) int {
 	bytes := 0
-	if max(cur.at, s.seen)+1 < s.next {
-		bytes = max(s.unseenCost, chunkCost)
+	if max(cur.at, tx.out.seen)+1 < tx.out.next {
+		bytes = max(tx.out.unseenCost, chunkCost)
 	}
-	if s.hasChunkReady(t) {
-		bytes += s.unnumbered() + chunkCost
+	if tx.session.hasChunkReady(t) {
+		bytes += tx.out.unnumbered() + chunkCost
 	}
-	if bytes == 0 || !s.use.has(cur.path) || s.suspended() {
+	if bytes == 0 || !tx.use.has(cur.path) || tx.session.suspended() {
 		return 0
 	}
 	return bytes
 }
 
-// unnumbered returns the bytes that have no chunk yet.
-func (s *Session) unnumbered() int {
-	if s.part == nil {
-		return s.queueBytes
-	}
-	return s.queueBytes + s.part.Size - s.part.sent
-}
-
-// isQuiet reports whether the session has so little to send and in flight that it need not wait for a limit.
-func (s *Session) isQuiet() bool { return s.unseenCost+s.unnumbered() <= congestion.SmallMessage }
-
 // isHeld reports whether a login or the relay's grant keeps this session off the path, while others may use it.
-func (s *Session) isHeld(t *Table, pt *path) bool {
+func (tx *transmitter) isHeld(t *Table, pt *path) bool {
 	loggingIn := pt.relay != nil && pt.relay.loggingIn
-	return loggingIn && s.unseenCost+s.unnumbered() > 4*congestion.SmallMessage || s.bulk.holds(t, pt)
+	return loggingIn && tx.out.unseenCost+tx.out.unnumbered() > 4*congestion.SmallMessage || tx.bulk.holds(t, pt)
 }
 
 // admits reports whether the path's limit has room for another frame of session s.
 func (pt *path) admits(t *Table, s *Session) bool {
 	f := &pt.flight
-	if s.isQuiet() && !f.crowded(t) {
+	if s.out.isQuiet() && !f.crowded(t) {
 		return true
 	}
 	most := f.limit(t)
-	if pt.relay == nil && pt.state == inDoubt || pt.hedging() && s.hedged() && s.use[1].open() {
+	if pt.relay == nil && pt.state == inDoubt || pt.hedging() && s.tx.use.hedged() && s.tx.use[1].open() {
 		most = t.numbers.Frame // the relay carries the data too; keep the queue short for the PING
 	}
 	// If no acknowledgement is awaited, none would make room.
-	return f.inFlight() < most || len(f.frames) == 0 && s.unseenCost == 0
+	return f.inFlight() < most || len(f.frames) == 0 && s.out.unseenCost == 0
 }
 
 // maySend reports whether all limits allow a frame of the session on the path.
-func (s *Session) maySend(t *Table, pt *path) bool {
-	return pt.writable(t) && pt.admits(t, s) && !s.isHeld(t, pt) && !s.suspended()
+func (tx *transmitter) maySend(t *Table, pt *path) bool {
+	return pt.writable(t) && pt.admits(t, tx.session) && !tx.isHeld(t, pt) && !tx.session.suspended()
+}
+
+// sendLastChunks sends what a closing session can still number.
+func (tx *transmitter) sendLastChunks(t *Table) {
+	tx.use = tx.session.peer.choose(t, tx.session.key.Set) // a path in use may have closed in this step
+	tx.bulk = bulk{}
+	for tx.out.part == nil && tx.session.hasChunkReady(t) {
+		sent := tx.sendOutOfTurn(t)
+		if !sent {
+			return
+		}
+	}
 }
 
 // sendOutOfTurn sends at most one frame on each path in use, and reports whether it sent any.
-func (s *Session) sendOutOfTurn(t *Table) bool {
+func (tx *transmitter) sendOutOfTurn(t *Table) bool {
 	bytes := 0
-	for _, pt := range s.use {
-		if pt != nil && s.maySend(t, pt) {
-			bytes += s.sendChunks(t, pt)
+	for _, pt := range tx.use {
+		if pt != nil && tx.maySend(t, pt) {
+			bytes += tx.sendChunks(t, pt)
 		}
 	}
 	return bytes > 0

@@ -99,7 +99,7 @@ func (p *peer) comparePaths(t *Table) {
 	}
 	backlog := false
 	for _, s := range p.active() {
-		backlog = s.bulk.update(t, s) || backlog
+		backlog = s.tx.bulk.update(t, s) || backlog
 	}
 	r := p.race
 	switch {

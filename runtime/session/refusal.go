@@ -9,7 +9,7 @@ func (t *Table) RelayRefused(stub uint64) {
 		}
 		for _, s := range p.sessions {
 			// RelayOpened has started a restart probe in each session that had sent before.
-			if !s.probe.pending && len(s.continues) == 0 {
+			if !s.out.probe.pending && len(s.handshake.continues) == 0 {
 				s.abandon(t, Discarded)
 			}
 		}
@@ -19,7 +19,7 @@ func (t *Table) RelayRefused(stub uint64) {
 // hasAnswered reports whether a frame of the peer has ever arrived. Until then, no data channel carries messages.
 func (p *peer) hasAnswered() bool {
 	for _, s := range p.sessions {
-		if s.pinc != 0 {
+		if s.handshake.pinc != 0 {
 			return true
 		}
 	}

@@ -72,7 +72,7 @@ func (t *Table) RelayOpened(stub uint64) {
 		pt.silentSince = 0
 		pt.flight.restart()
 		for _, s := range p.sessions {
-			s.lostBy(t, pt)
+			s.tx.lostBy(t, pt)
 			if best := p.choose(t, s.key.Set)[0]; best != nil && best.relay != nil {
 				s.suspectRestart() // without a socket, the node could not report that the peer left
 			}
@@ -195,9 +195,9 @@ func (t *Table) Notice(stub, handle, reason uint64) {
 		}
 		pause := t.numbers.MinRTO
 		for _, s := range p.sessions {
-			pause = max(pause, s.rtoLength(t))
-			s.rewind(pt)
-			s.probe.mayBeLost(t)
+			pause = max(pause, s.tx.rtoLength(t))
+			s.tx.rewind(pt)
+			s.out.probe.mayBeLost(t)
 		}
 		if reason == frame.NoticeNoRuntime {
 			pt.markAbsent(t)

@@ -78,8 +78,8 @@ func (pt *path) relayAnswered(t *Table, sent uint64) {
 func (pt *path) healthChecked() bool { return pt.relay == nil || pt.open() && pt.peer.liveRelays() > 1 }
 
 // usesLoneRelay reports whether the session uses only a relay, and no other relay could take over.
-func (s *Session) usesLoneRelay() bool {
-	return s.use[0] != nil && s.use[1] == nil && !s.use[0].healthChecked()
+func (l *pathList) usesLoneRelay() bool {
+	return l[0] != nil && l[1] == nil && !l[0].healthChecked()
 }
 
 // expectsAnswers reports whether PINGs should be answered on the path: there is traffic and, for a relay, a session
@@ -92,7 +92,7 @@ func (pt *path) expectsAnswers(t *Table) bool {
 		return true
 	}
 	for _, s := range pt.peer.sessions {
-		if s.use.has(pt) {
+		if s.tx.use.has(pt) {
 			return true
 		}
 	}
@@ -127,9 +127,9 @@ func (pt *path) resend(t *Table) {
 	pt.flight.loseAll()
 	pt.returned = pt.flight.sentBytes
 	for _, s := range pt.peer.sessions {
-		s.lostBy(t, pt)
-		if s.pinc != 0 {
-			s.ackBy(t.now)
+		s.tx.lostBy(t, pt)
+		if s.handshake.pinc != 0 {
+			s.in.ack.dueBy(t.now)
 		}
 	}
 }
@@ -144,25 +144,25 @@ func (pt *path) forbidden(t *Table, outcome Outcome) {
 		pt.pausedUntil = t.now + t.numbers.MinRTO
 	}
 	for _, s := range pt.peer.sessions {
-		s.rewind(pt)
-		s.probe.mayBeLost(t)
+		s.tx.rewind(pt)
+		s.out.probe.mayBeLost(t)
 		// Once the node has returned all frames of a new stream, its messages are certainly not delivered.
-		moreToCome := !s.knows && s.probe.frames > 0 && s.rto == 0
-		if (s.queue.len() > 0 || s.base+1 < s.next) && !moreToCome && !s.hasPath(t) {
+		moreToCome := !s.handshake.knows && s.out.probe.frames > 0 && s.tx.rto == 0
+		if (s.out.queue.len() > 0 || s.out.base+1 < s.out.next) && !moreToCome && !s.peer.hasPath(t, s.key.Set) {
 			s.abandon(t, outcome)
 		}
 	}
 }
 
-// hasPath reports whether a data channel, or a relay that is not paused, may carry the session.
-func (s *Session) hasPath(t *Table) bool {
-	for _, pt := range s.peer.relays {
-		if s.key.Set&Relay != 0 && pt.open() && t.now >= pt.pausedUntil {
+// hasPath reports whether a data channel, or a relay that is not paused, may carry a session of that set.
+func (p *peer) hasPath(t *Table, set CarrierSet) bool {
+	for _, pt := range p.relays {
+		if set&Relay != 0 && pt.open() && t.now >= pt.pausedUntil {
 			return true
 		}
 	}
-	for _, pt := range s.peer.channels {
-		if s.key.Set&Direct != 0 && pt.state != heldDown {
+	for _, pt := range p.channels {
+		if set&Direct != 0 && pt.state != heldDown {
 			return true
 		}
 	}

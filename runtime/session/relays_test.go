@@ -142,8 +142,8 @@ func TestALateRelayIsNotHedged(t *testing.T) {
 	p.check(1100)
 	for i, side := range p.sides {
 		for _, s := range side.sessions.Values() {
-			if s.counters.repeated > 0 {
-				t.Errorf("side %d got %d chunks twice", i, s.counters.repeated)
+			if s.in.repeated > 0 {
+				t.Errorf("side %d got %d chunks twice", i, s.in.repeated)
 			}
 		}
 	}

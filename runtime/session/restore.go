@@ -1,7 +1,5 @@
 package session
 
-import "github.com/hyroute/hyroute/runtime/frame"
-
 // recentWindow is the time, in ms, for which a peer counts as recent. A session used within it announces a restore to
 // its peer, and a peer that left within it still gets a PING on a new socket.
 const recentWindow = 10 * 60_000
@@ -58,126 +56,42 @@ func (p *peer) restored() {
 }
 
 func (s *Session) restored(t *Table) {
-	s.restoreReceiving()
+	s.in.restored()
 	s.restoreSending(t)
-	s.helloDue = !s.settled() || t.now < s.lastUse+recentWindow
+	s.handshake.announceRestore(!s.settled() || t.now < s.lastUse+recentWindow)
 }
 
 // restoreSending gives the send half a new incarnation that continues the old one's chunk numbers. The flows stay
 // defined, because a new DEF would tell the peer that all messages sent before a refusal have arrived (see inflow).
 func (s *Session) restoreSending(t *Table) {
-	was := frame.Continue{Inc: s.inc, Fork: s.next}
-	silent := s.helloAt == 0
-	s.inc = t.newRun()
-	s.knows = false
-	s.forceLong = false
-	s.helloAt = 0
-	s.superseded = false
-	s.probe = restartProbe{resent: s.next - 1, frames: 1} // what the previous run sent is unknown
-	s.restoredQueued = s.queue.len()
-	s.cursors = nil
-	s.use = pathList{}
-	s.lastRelay = nil
-	s.bulk = bulk{barred: s.bulk.barred}
-	s.rto = 0
-	s.rtoAt = 0
-	s.inquiry = inquiry{}
-	s.moveSeen(t, s.base)
-	if len(s.continues) == frame.MaxContinues {
-		// An incarnation that sent nothing need not be named: a program may restart often while a session is unused.
-		if !silent || s.continues[len(s.continues)-1].Fork != was.Fork {
-			s.reset(t, 0, "own-state-stale")
-		}
-		return
+	s.out.restored(t)
+	s.tx.restored()
+	continued := s.handshake.continueStream(t, s.out.base, s.out.next)
+	if !continued {
+		s.reset(t, 0, "own-state-stale")
 	}
-	s.continues = append(s.continues[:len(s.continues):len(s.continues)], was)
-	kept := []frame.Continue{was}
-	for i := len(s.earlierIncs) - 1; i >= 0 && len(kept) < frame.MaxContinues && s.earlierIncs[i].Fork-1 > s.base; i-- {
-		kept = append([]frame.Continue{s.earlierIncs[i]}, kept...)
-	}
-	s.earlierIncs = kept
 }
 
-// inCurrentStream reports whether the chunk with this number in incarnation inc is also a chunk of the current stream.
-// A peer that has not yet learned of a restore names the earlier incarnation in its REFUSE and TAKEN chunks, and those
-// may arrive late.
-func (s *Session) inCurrentStream(inc, number uint64) bool {
-	if inc == s.inc {
-		return true
-	}
-	for _, entry := range s.earlierIncs {
-		if entry.Inc == inc {
-			return number < entry.Fork
-		}
-	}
-	return false
+// restored moves the receive half back to done. The host has lost the later chunks, and the peer resends them.
+func (in *receiveHalf) restored() {
+	in.restoredPending = append(in.pending.list(), in.restoredPending...)
+	in.again = max(in.again, in.handedOver())
+	in.rseen = in.done()
+	in.pending = fifo[pendingReceipt]{}
+	in.pendingCost = 0
+	in.flows.rollBack(in.rseen)
+	in.buffer = reorderBuffer{}
+	in.bufferCost = 0
+	in.open = partialMessage{}
+	in.ack = ackTimer{asked: in.ack.asked, lazy: in.ack.lazy}
 }
 
-// restoreReceiving moves the receive half back to done. The host has lost the later chunks, and the peer resends them.
-func (s *Session) restoreReceiving() {
-	s.restoredPending = append(s.pending.list(), s.restoredPending...)
-	s.again = max(s.again, s.handedOver())
-	s.rseen = s.done()
-	s.pending = fifo[pendingReceipt]{}
-	s.pendingCost = 0
-	for i := len(s.defined) - 1; i >= 0 && s.defined[i].number > s.rseen; i-- {
-		s.incoming[s.defined[i].flow] = s.defined[i].before
-	}
-	s.defined = nil
-	s.buffer = reorderBuffer{}
-	s.bufferCost = 0
-	s.open = partialMessage{}
-	s.ackAt = 0
-	s.ackChunks = 0
-	s.ackBytes = 0
-	s.lastFrameAt = 0
-}
-
-// flowUndo is an undo record for a DEF chunk above done. before is what the flow's index meant until that chunk.
-type flowUndo struct {
-	number, flow uint64
-	before       inflow
-}
-
-// trimDefined drops the undo records up to done, which no restore needs.
-func (s *Session) trimDefined() {
-	n := 0
-	done := s.done()
-	for n < len(s.defined) && s.defined[n].number <= done {
-		n++
-	}
-	s.defined = s.defined[n:]
-}
-
-// compactDefined bounds the undo log while done does not advance. A restore goes back to the start of a pending
-// message, so it needs only the first definition of each flow after each pending message.
-func (s *Session) compactDefined(flows int) {
-	s.trimDefined()
-	if len(s.defined) <= 2*flows {
-		return
-	}
-	owed := s.pending.list()
-	kept := s.defined[:0]
-	before := 0
-	keptAfter := make([]int, len(s.incoming))
-	for _, d := range s.defined {
-		for before < len(owed) && owed[before].end < d.number {
-			before++
-		}
-		if keptAfter[d.flow] != before {
-			keptAfter[d.flow] = before
-			kept = append(kept, d)
-		}
-	}
-	s.defined = kept
-}
-
-// recall removes and returns the entry that an earlier run had for the message in these chunks. Up to Session.again, a
+// recall removes and returns the entry that an earlier run had for the message in these chunks. Up to again, a
 // message without an entry was already taken or known to have expired, and must not be handed over.
-func (s *Session) recall(begin, end uint64) (o pendingReceipt, ok bool) {
-	for i, entry := range s.restoredPending {
+func (in *receiveHalf) recall(begin, end uint64) (o pendingReceipt, ok bool) {
+	for i, entry := range in.restoredPending {
 		if entry.begin == begin && entry.end == end {
-			s.restoredPending = append(s.restoredPending[:i:i], s.restoredPending[i+1:]...)
+			in.restoredPending = append(in.restoredPending[:i:i], in.restoredPending[i+1:]...)
 			return entry, true
 		}
 	}
@@ -186,27 +100,27 @@ func (s *Session) recall(begin, end uint64) (o pendingReceipt, ok bool) {
 
 // trimRestoredPending drops the entries of restoredPending whose chunks have arrived again without forming a message,
 // as tombstones do.
-func (s *Session) trimRestoredPending() {
-	for len(s.restoredPending) > 0 && s.restoredPending[0].end <= s.rseen {
-		s.restoredPending = s.restoredPending[1:]
+func (in *receiveHalf) trimRestoredPending() {
+	for len(in.restoredPending) > 0 && in.restoredPending[0].end <= in.rseen {
+		in.restoredPending = in.restoredPending[1:]
 	}
 }
 
 // handledEnd returns the highest number that was taken out of order, or that an earlier run took or refused.
-func (s *Session) handledEnd() uint64 {
-	for i := len(s.restoredPending) - 1; i >= 0; i-- {
-		if s.restoredPending[i].state != handed {
-			return max(s.restoredPending[i].end, s.acks.takenEnd)
+func (in *receiveHalf) handledEnd() uint64 {
+	for i := len(in.restoredPending) - 1; i >= 0; i-- {
+		if in.restoredPending[i].state != handed {
+			return max(in.restoredPending[i].end, in.takenEnd)
 		}
 	}
-	return s.acks.takenEnd
+	return in.takenEnd
 }
 
 // forgetFrom discards the records of the chunks that an earlier run received from number fork on. The peer does not
 // remember sending those chunks, and will reuse their numbers.
-func (s *Session) forgetFrom(fork uint64) {
-	s.again = min(s.again, fork-1)
-	for n := len(s.restoredPending); n > 0 && s.restoredPending[n-1].end >= fork; n-- {
-		s.restoredPending = s.restoredPending[:n-1]
+func (in *receiveHalf) forgetFrom(fork uint64) {
+	in.again = min(in.again, fork-1)
+	for n := len(in.restoredPending); n > 0 && in.restoredPending[n-1].end >= fork; n-- {
+		in.restoredPending = in.restoredPending[:n-1]
 	}
 }

@@ -129,13 +129,13 @@ func (p *peer) limitWaiting(t *Table) {
 	}
 	p.giveUpAt = 0
 	for _, s := range p.sessions {
-		for _, m := range s.outstanding.list() {
+		for _, m := range s.out.outstanding.list() {
 			m.stopSliding(t)
 		}
-		if s.part != nil {
-			s.part.stopSliding(t)
+		if s.out.part != nil {
+			s.out.part.stopSliding(t)
 		}
-		for _, m := range s.queue.list() {
+		for _, m := range s.out.queue.list() {
 			m.stopSliding(t)
 		}
 	}

@@ -17,23 +17,6 @@ type Stats struct {
 	Unacknowledged int    // payload bytes in numbered chunks that the peer has not acknowledged
 }
 
-// counters holds a session's running totals for Stats.
-type counters struct {
-	top          uint64 // the highest chunk number sent in the current stream
-	acknowledged uint64
-	resent       uint64
-	repeated     uint64
-}
-
-// sent counts the transmission of chunk n.
-func (c *counters) sent(n uint64) {
-	if n > c.top {
-		c.top = n
-	} else {
-		c.resent++
-	}
-}
-
 // Stats returns the statistics of all sessions, with the peers in the order of their creation.
 func (t *Table) Stats() (list []Stats) {
 	for _, p := range t.inOrder() {
@@ -47,13 +30,10 @@ func (t *Table) Stats() (list []Stats) {
 func (s *Session) stats(t *Table) Stats {
 	x := Stats{
 		Session: s.id, Peer: s.peer.url, Lane: s.key.Lane,
-		Acknowledged: s.counters.acknowledged, Resent: s.counters.resent, Repeated: s.counters.repeated,
-		Queued: s.queueBytes, Unacknowledged: s.undoneCost - chunkCost*int(s.next-1-s.base),
+		Acknowledged: s.out.acknowledged, Resent: s.tx.resent, Repeated: s.in.repeated,
+		Queued: s.out.unnumbered(), Unacknowledged: s.out.undoneCost - chunkCost*int(s.out.next-1-s.out.base),
 	}
-	if s.part != nil {
-		x.Queued += s.part.Size - s.part.sent
-	}
-	if pt := s.preferred(t); pt != nil {
+	if pt := s.tx.preferred(t); pt != nil {
 		x.RTT = pt.srtt
 		x.Stub = pt.stub
 		x.Direct = pt.relay == nil

@@ -226,8 +226,8 @@ func (t *Table) Taken(list ...Receipt) {
 		r := list[0]
 		for n = 1; n < len(list) && list[n].Session == r.Session && list[n].Epoch == r.Epoch; n++ {
 		}
-		if s := t.sessions.Get(r.Session); s != nil && s.epoch == r.Epoch {
-			s.markTaken(t, list[:n])
+		if s := t.sessions.Get(r.Session); s != nil && s.in.epoch == r.Epoch {
+			s.in.markTaken(t, list[:n])
 			t.touchSession(s)
 		}
 	}
@@ -235,8 +235,8 @@ func (t *Table) Taken(list ...Receipt) {
 
 // Refuse rejects a message that arrived. Its sender gets code, one of the Refuse constants, instead of a delivery.
 func (t *Table) Refuse(r Receipt, code uint8) {
-	if s := t.sessions.Get(r.Session); s != nil && s.epoch == r.Epoch {
-		s.refuse(r.End, code)
+	if s := t.sessions.Get(r.Session); s != nil && s.in.epoch == r.Epoch {
+		s.in.refuse(r.End, code)
 		t.touchSession(s)
 	}
 }
@@ -246,17 +246,10 @@ func (t *Table) Refuse(r Receipt, code uint8) {
 func (t *Table) Close() {
 	for _, p := range t.inOrder() {
 		for _, s := range p.sessions {
-			s.use = p.choose(t, s.key.Set) // a path in use may have closed in this step
-			s.bulk = bulk{}
-			s.probe.pending = true // no new message may leave with the last control chunks
-			for s.part == nil && s.hasChunkReady(t) {
-				sent := s.sendOutOfTurn(t)
-				if !sent {
-					break
-				}
-			}
-			if s.ackAt != 0 {
-				s.ackAt = t.now
+			s.out.probe.setPending(true) // no new message may leave with the last control chunks
+			s.tx.sendLastChunks(t)
+			if s.in.ack.at != 0 {
+				s.in.ack.dueAt(t.now)
 				s.acknowledge(t)
 			}
 			s.abandon(t, Closed)

@@ -4,17 +4,34 @@ import "github.com/hyroute/hyroute/runtime/frame"
 
 // hasChunkReady reports whether a chunk is ready to be numbered.
 func (s *Session) hasChunkReady(t *Table) bool {
-	if s.part != nil {
-		return s.roomToNumber(t)
+	if s.out.part != nil {
+		return s.out.roomToNumber(t)
 	}
-	return len(s.controls) > 0 || s.reportsDue(t) || s.nextQueued(t) >= 0
+	return len(s.in.refusals) > 0 || s.in.reportsDue(t) || s.out.nextQueued(t) >= 0
+}
+
+// numberNext numbers a report of the receive half, or else a chunk of the send half, and reports whether it did. A
+// report never stands inside a message.
+func (s *Session) numberNext(t *Table, room, full int) bool {
+	switch {
+	case s.out.part != nil:
+	case len(s.in.refusals) > 0:
+		return s.in.numberRefusal(room, full)
+	case s.in.reportsDue(t):
+		numbered := s.in.numberReport(room)
+		if numbered {
+			return true
+		}
+	}
+	return s.out.numberNext(t, room, full)
 }
 
 // sendChunks sends one frame with as many chunks as fit, starting after the path's cursor. It returns the frame's size,
 // or 0 if there was no chunk to send.
-func (s *Session) sendChunks(t *Table, pt *path) int {
-	cur := s.cursor(pt)
-	first := max(cur.at, s.seen) + 1
+func (tx *transmitter) sendChunks(t *Table, pt *path) int {
+	s := tx.session
+	cur := tx.cursor(pt)
+	first := max(cur.at, tx.out.seen) + 1
 	var h frame.Header
 	s.header(&h, false)
 	h.First = first
@@ -23,21 +40,21 @@ func (s *Session) sendChunks(t *Table, pt *path) int {
 	room := pt.frameSize(t) - 64
 	headRoom := frame.MaxHeader - 512
 	if h.Long {
-		room -= 32 + len(s.key.Lane) + 16*len(s.continues)
+		room -= 32 + len(s.key.Lane) + 16*len(s.handshake.continues)
 	}
 	full := room
-	repeats := first <= s.counters.top
+	repeats := first <= tx.top
 	for n := first; ; n++ {
-		if s.probe.holds(n) {
+		if tx.out.probe.holds(n) {
 			break
 		}
-		if n >= s.next {
+		if n >= tx.out.next {
 			numbered := s.numberNext(t, room, full)
 			if !numbered {
 				break
 			}
 		}
-		ch := s.chunks.at(n)
+		ch := tx.out.chunks.at(n)
 		h.Chunks = append(h.Chunks, ch.describe())
 		last := len(h.Chunks) - 1
 		size := h.Chunks[last].Size()
@@ -51,50 +68,53 @@ func (s *Session) sendChunks(t *Table, pt *path) int {
 			t.pooled.parts = append(t.pooled.parts, Part{ch.message.Msg, ch.offset, ch.length})
 		}
 		cur.at = n
-		if n <= s.counters.top {
-			s.probe.sentAgain(n)
+		if n <= tx.top {
+			tx.out.probe.sentAgain(n)
+			tx.resent++
+		} else {
+			tx.top = n
 		}
-		s.counters.sent(n)
 	}
 	if len(h.Chunks) == 0 {
 		return 0
 	}
 	t.chunks = h.Chunks
 	// A retransmission has neither flag: the peer may have restarted as an earlier release, which drops such a frame.
-	h.AckLater = !repeats && s.mayAckLater(t, &h)
-	h.AckNow = !repeats && !h.AckLater && s.waitsOnlyFor(&h)
-	s.probe.frames++
+	h.AckLater = !repeats && tx.mayAckLater(t, &h)
+	h.AckNow = !repeats && !h.AckLater && tx.out.waitsOnlyFor(&h)
+	tx.out.probe.countFrame()
 	s.peer.chunkMoved(t, &h)
-	wasLazy := s.ackLater.sent != 0
-	s.ackLater.sent.note(&h)
-	if s.rtoAt == 0 || wasLazy && !h.AckLater {
-		s.rtoAt = earlier(s.rtoAt, t.now+s.rtoLength(t))
+	wasLazy := tx.lazy != 0
+	tx.lazy.note(&h)
+	if tx.rtoAt == 0 || wasLazy && !h.AckLater {
+		tx.rtoAt = earlier(tx.rtoAt, t.now+tx.rtoLength(t))
 	}
 	before := pt.flight.sentBytes
 	s.transmit(t, pt, &h, 0, t.pooled.parts[from:len(t.pooled.parts):len(t.pooled.parts)])
 	size := pt.flight.sentBytes - before
-	timed := s.timeFrame(t, pt, cur.at, h.AckLater)
-	if s.bulk.until != 0 {
-		s.bulk.sent(t, pt, size, timed)
+	timed := tx.timeFrame(t, pt, cur.at, h.AckLater)
+	if tx.bulk.until != 0 {
+		tx.bulk.sent(t, pt, size, timed)
 	}
 	if pt.relay != nil && s.peer.absent {
-		pt.pausedUntil = t.now + s.rtoLength(t) // one frame is enough to find out whether the peer is back
+		pt.pausedUntil = t.now + tx.rtoLength(t) // one frame is enough to find out whether the peer is back
 	}
 	return int(size)
 }
 
 // header fills in the acknowledgements and the hello or tag, which every frame carries.
 func (s *Session) header(h *frame.Header, hello bool) {
-	h.Done = s.done()
-	h.Seen = s.rseen
+	hs := &s.handshake
+	h.Done = s.in.done()
+	h.Seen = s.in.rseen
 	if hello || s.long() {
 		h.Long = true
 		h.Hello = frame.Hello{
-			Src: s.inc, Dst: s.pinc, Have: s.rinc, Base: s.base, Continues: s.continues,
+			Src: hs.inc, Dst: hs.pinc, Have: s.in.rinc, Base: s.out.base, Continues: hs.continues,
 			Set: uint8(s.key.Set), Lane: s.key.Lane,
 		}
 	} else {
-		h.Tag = s.tag().out
+		h.Tag = hs.tag().out
 	}
 }
 
@@ -118,7 +138,7 @@ func (s *Session) transmit(t *Table, pt *path, h *frame.Header, pad int, parts [
 		return
 	}
 	if h.Long {
-		h.Hello.Window = uint64(s.receiveWindow(t))
+		h.Hello.Window = uint64(s.in.receiveWindow(t))
 		h.Hello.Largest = uint64(t.numbers.Largest)
 		h.Hello.Features = frame.FeatureTaken | frame.FeatureAckNow | frame.FeatureAckLater
 	}
@@ -149,27 +169,21 @@ func (s *Session) transmit(t *Table, pt *path, h *frame.Header, pad int, parts [
 		pt.flight.sent(t, size)
 	}
 	pt.spent(t, size)
-	if s.use.has(pt) || s.use[0] == nil {
-		s.ackAt = 0
-		s.ackChunks = 0
-		s.ackBytes = 0
-		s.lastFrameAt = t.now
-		s.helloDue = false
-		if h.Long {
-			s.helloAt = t.now
-		}
+	if s.tx.use.has(pt) || s.tx.use[0] == nil {
+		s.in.ack.sent(t.now)
+		s.handshake.sent(t.now, h.Long)
 	}
 }
 
 // acknowledge sends a frame without chunks if an acknowledgement, a hello or a window announcement is due.
 func (s *Session) acknowledge(t *Table) {
-	due := s.ackAt != 0 && t.now >= s.ackAt
-	due = due || s.helloDue && (s.helloAt == 0 || t.now >= s.helloAt+t.numbers.LongAnswer)
-	announce := s.growth[receiving].announce
+	due := s.in.ack.at != 0 && t.now >= s.in.ack.at
+	due = due || s.handshake.isFrameDue(t)
+	announce := s.in.growth.announce
 	if !due && !announce {
 		return
 	}
-	use := s.use
+	use := s.tx.use
 	ack := bareFrame{hello: announce} // only a hello carries the window
 	for _, pt := range use {
 		if pt != nil && pt.open() {
@@ -177,8 +191,8 @@ func (s *Session) acknowledge(t *Table) {
 		}
 	}
 	// Also answer on the relay that brought the last chunk: the peer may already know that the channel is dead.
-	if pt := s.lastRelay; pt != nil && !use.has(pt) && use[0] != nil && use[0].relay == nil {
+	if pt := s.tx.lastRelay; pt != nil && !use.has(pt) && use[0] != nil && use[0].relay == nil {
 		s.transmitBare(t, pt, ack)
 	}
-	s.growth[receiving].announce = false
+	s.in.growth.announced()
 }

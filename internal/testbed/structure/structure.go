@@ -82,6 +82,45 @@ func (p Package) CheckParts(t *testing.T, parts ...string) {
 	})
 }
 
+// CheckAssignments is CheckParts for parts whose fields anyone may read. It does not follow pointers to fields.
+func (p Package) CheckAssignments(t *testing.T, parts ...string) {
+	t.Helper()
+	assigned := map[*ast.Ident]types.Object{}
+	for _, file := range p.files {
+		for node := range ast.Preorder(file) {
+			for _, target := range targets(node) {
+				for _, field := range selectedFields(target) {
+					assigned[field] = p.uses[field]
+				}
+			}
+		}
+	}
+	p.uses = assigned
+	p.CheckParts(t, parts...)
+}
+
+// targets returns the expressions to which a statement assigns.
+func targets(node ast.Node) []ast.Expr {
+	switch x := node.(type) {
+	case *ast.AssignStmt:
+		return x.Lhs
+	case *ast.IncDecStmt:
+		return []ast.Expr{x.X}
+	}
+	return nil
+}
+
+// selectedFields returns b and d for a.b[c].d.
+func selectedFields(expr ast.Expr) []*ast.Ident {
+	switch x := expr.(type) {
+	case *ast.SelectorExpr:
+		return append(selectedFields(x.X), x.Sel)
+	case *ast.IndexExpr:
+		return selectedFields(x.X)
+	}
+	return nil
+}
+
 // CheckFields fails for each use of a field that mayUse refuses. owners has the name of each checked field's type. user
 // is the receiver type of the method that uses the field, or else the name of the function.
 func (p Package) CheckFields(t *testing.T, owners map[types.Object]string, mayUse func(user, owner string) bool) {
