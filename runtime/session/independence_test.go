@@ -281,6 +281,25 @@ func TestAbsentPeersHoldLimitedPartialMessages(t *testing.T) {
 	}
 }
 
+func TestDroppingAPartialMessageLeavesNoPlaceInAScheduler(t *testing.T) {
+	p := stalledPair(t)
+	p.offer(Message{Msg: 2, To: healthy, Size: 5_000_000})
+	p.post(1, 3, 5_000_000)
+	p.until(p.now + 150)
+	peer := p.sides[1].peers[p.urls[0]]
+	waiting := &peer.relays[0].waiting
+	if peer.partialBytes() == 0 || waiting.backlogs != 1 {
+		t.Fatalf("%d bytes have arrived, and %d sessions wait", peer.partialBytes(), waiting.backlogs)
+	}
+	peer.sessions[0].dropPartial(p.sides[1])
+	p.run(1)
+	p.until(p.now + 20_000)
+	p.expect(2, Delivered, false)
+	if waiting.backlogs != 0 {
+		t.Errorf("%d sessions still have a place", waiting.backlogs)
+	}
+}
+
 func TestStoredMessageSurvivesAWeek(t *testing.T) {
 	const week = 7 * 24 * 3600_000
 	for _, size := range []int{10, 5_000_000} {

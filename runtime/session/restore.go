@@ -19,10 +19,10 @@ func (t *Table) Restored(wall uint64, renamed func(stub uint64) uint64) {
 		r.forgetHandles()
 	}
 	for _, p := range t.inOrder() {
-		p.restored()
 		for _, s := range p.sessions {
 			s.restored(t)
 		}
+		p.restored() // after the sessions have left the schedulers, which this clears
 		p.dirty = false
 		p.parked = false
 		t.touch(p)

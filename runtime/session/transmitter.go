@@ -210,6 +210,9 @@ func (tx *transmitter) startOver() {
 
 // restored forgets the paths and the timers.
 func (tx *transmitter) restored() {
+	for i := range tx.cursors {
+		tx.cursors[i].leave()
+	}
 	tx.cursors = nil
 	tx.use = pathList{}
 	tx.lastRelay = nil
