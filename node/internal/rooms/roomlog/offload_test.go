@@ -256,6 +256,23 @@ func TestOffloadedLogsOnAFullDisk(t *testing.T) {
 	})
 }
 
+func TestLogReturnsNearTheQuotaWhileItsCopyIsWritten(t *testing.T) {
+	policy := eager
+	policy.Observe = func(stage Stage) {
+		if stage == StageCopying {
+			synctest.Wait() // the writer takes the copy before the append goes on
+		}
+	}
+	offloading(t, policy, forever, func(t *testing.T, n *node) {
+		check(t, n.append("r", 1, 1, strings.Repeat("x", 100<<10)))
+		n.after(time.Minute, 1)
+		n.journal.SetQuota(150 << 10)
+		resume := n.disk.Pause()
+		defer resume()
+		check(t, n.append("r", 1, 2, "x"))
+	})
+}
+
 func TestLogsStayWhileTheyCannotLeave(t *testing.T) {
 	refuse := func(kind string) blobtest.Fault {
 		return func(_ context.Context, request string) error {

@@ -24,7 +24,9 @@ func (cs *claims) unwritten(t *table, size int64) int64 {
 // fits reports whether there is room outside the reserve.
 func (cs *claims) fits(c *compactor, t *table, size int64) bool {
 	size = cs.unwritten(t, size)
-	return cs.inFlight+int64(len(t.pending))+size <= c.room(t, c.space(t, size))
+	s := c.space(t, size)
+	s.free -= cs.inFlight // the quota has counted that record since it was sealed
+	return int64(len(t.pending))+size <= c.room(t, s)
 }
 
 // recordFull reports whether senders should wait until the pending record is sealed. The size limit shrinks with the
