@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -50,6 +51,30 @@ func grouped(t *testing.T, parameters ...string) (b *Memory, q Queue, send func(
 	}
 }
 
+// withoutScanning runs work, and fails if it reads the queue's waiting messages other than the first and the last.
+// It takes the messages out of their deliveries meanwhile, so that a scan panics. A scan that only compares sequence
+// numbers stops too early, and is caught when it inserts there.
+func withoutScanning(t *testing.T, q Queue, work func()) {
+	t.Helper()
+	backlog := &q.(*queue).backlog
+	before := backlog.all()
+	var restores []func()
+	for _, d := range before[1 : len(before)-1] {
+		message, number := d.Message, d.number
+		restores = append(restores, func() { d.Message, d.number = message, number })
+		d.Message, d.number = nil, math.MaxUint64
+	}
+	work()
+	for _, restore := range restores {
+		restore()
+	}
+	for _, d := range backlog.all() {
+		if d.next != nil && d.next.number < d.number {
+			t.Fatalf("a scan has put message %d before %d", d.number, d.next.number)
+		}
+	}
+}
+
 // A group whose consumer is slow costs the others nothing, however much of it waits.
 func TestSlowGroup(t *testing.T) {
 	_, q, send := grouped(t)
@@ -58,15 +83,17 @@ func TestSlowGroup(t *testing.T) {
 	fast := employ(t, q, 1<<20)
 	send("fast", 0)
 	const messages = 60_000
-	start := time.Now()
-	for n := range messages {
+	for n := range messages - 1000 {
 		send("slow", n)
 	}
-	for n := range 1000 {
-		send("fast", n)
-	}
-	if took := time.Since(start); len(fast.has) != 1001 || len(q.Browse()) != messages || took > 10*time.Second { // it was a minute
-		t.Errorf("%d came and %d wait after %v", len(fast.has), len(q.Browse()), took)
+	withoutScanning(t, q, func() {
+		for n := range 1000 {
+			send("slow", n)
+			send("fast", n)
+		}
+	})
+	if len(fast.has) != 1001 || len(q.Browse()) != messages {
+		t.Errorf("%d came and %d wait", len(fast.has), len(q.Browse()))
 	}
 }
 
@@ -158,12 +185,15 @@ func TestGroupsOfWhoGetsAll(t *testing.T) {
 	_, q, send := grouped(t, "exclusive=true")
 	first, second := employ(t, q, 1), employ(t, q, 1)
 	const messages = 60_000
-	start := time.Now()
-	for n := range messages {
-		send(string(rune('a'+n%2)), n)
+	sendMany := func(from, to int) {
+		for n := from; n < to; n++ {
+			send(string(rune('a'+n%2)), n)
+		}
 	}
-	if took := time.Since(start); took > 10*time.Second || len(first.has) != 1 || len(second.has) != 0 { // it was a minute
-		t.Errorf("%d and %d came after %v", len(first.has), len(second.has), took)
+	sendMany(0, messages-1000)
+	withoutScanning(t, q, func() { sendMany(messages-1000, messages) })
+	if len(first.has) != 1 || len(second.has) != 0 {
+		t.Errorf("%d and %d came", len(first.has), len(second.has))
 	}
 	chief := &worker{}
 	var err error
