@@ -31,6 +31,8 @@ web_sources := $(call sources,web,-name '*.ts' -o -name '*.mjs' -o -name '*.js' 
 manual_sources := $(call sources,docs,-name '*') $(wildcard *.md */README.md examples/*/README.md)
 # A static binary with the demo page inside.
 build_release := go build -tags release -ldflags="-s -w"
+# Prints that binary's licence notices for a GOOS/GOARCH.
+notices := node web/server/notices.mjs
 # Leaves the user's own images alone.
 private_buildah := buildah --root "$(CURDIR)/bin/buildah" --storage-driver vfs
 
@@ -82,7 +84,8 @@ editor chat: build
 dist: bin/hyroute.wasm web/dist/.built web/server/dist/index.js ## build one binary with the demo page inside, the module and the npm tarballs
 	@mkdir -p dist && rm -rf dist/hyroute-*.tgz dist/server/*.tgz dist/server/no-registry
 	$(build_release) -o dist/hyroute ./cmd/hyroute
-	cp bin/hyroute.wasm dist
+	$(notices) $$(go env GOOS)/$$(go env GOARCH) >dist/THIRD-PARTY-LICENSES-$$(go env GOOS)-$$(go env GOARCH)
+	cp bin/hyroute.wasm LICENSE dist
 	cd web && npm pack --silent --pack-destination ../dist
 	node web/server/pack.mjs dist/server $$(go env GOOS)/$$(go env GOARCH)=dist/hyroute
 	@ls -l dist dist/server
@@ -97,20 +100,23 @@ release: bin/hyroute.wasm web/dist/.built web/server/dist/index.js ## build dist
 	  export GOOS=$${platform%/*} GOARCH=$${platform#*/}; \
 	  binary=dist/release/hyroute-$$version-$$GOOS-$$GOARCH$$(go env GOEXE); \
 	  $(build_release) -o $$binary ./cmd/hyroute; \
+	  $(notices) $$platform >dist/release/THIRD-PARTY-LICENSES-$$GOOS-$$GOARCH; \
 	  binaries+=("$$platform=$$binary"); \
 	done; \
 	node web/server/pack.mjs dist/release/server "$${binaries[@]}"
-	cp bin/hyroute.wasm dist/release
+	cp bin/hyroute.wasm LICENSE dist/release
 	cd web && npm pack --silent --pack-destination ../dist/release
-	cd dist/release && $$(command -v sha256sum || echo shasum -a 256) hyroute* server/*.tgz server/*/*.tgz | \
+	cd dist/release && $$(command -v sha256sum || echo shasum -a 256) hyroute* *LICENSE* server/*.tgz server/*/*.tgz | \
 	  tee SHA256SUMS
 
 # Node.js brings Mozilla's CA roots. This computer's own file may hold private ones.
 image: bin/hyroute.wasm web/dist/.built ## build the container image `hyroute` for ARCH, with BUILDER=buildah, podman or docker
 	@[ -n "$(BUILDER)" ] || .ci/needs containers
-	@rm -rf dist/image && mkdir -p dist/image/data
+	@rm -rf dist/image && mkdir -p dist/image/data dist/image/licenses
 	GOOS=linux GOARCH=$(ARCH) $(build_release) -o dist/image/hyroute ./cmd/hyroute
 	node -p 'tls.rootCertificates.join("\n")' >dist/image/ca-certificates.crt
+	cp LICENSE deploy/CA-CERTIFICATES-NOTICE dist/image/licenses
+	$(notices) linux/$(ARCH) >dist/image/licenses/THIRD-PARTY-LICENSES
 	@chmod -R a+rX dist/image
 	$(or $(BUILDER),buildah) build --platform linux/$(ARCH) -t hyroute -f deploy/Containerfile dist/image
 

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"debug/buildinfo"
 	"errors"
 	"fmt"
 	"net"
@@ -52,6 +53,9 @@ func runKubernetes(ctx context.Context, t *trial) error {
 		return fmt.Errorf("cold start: %w", err)
 	}
 	t.seen["coldStartMs"] = t.since().Milliseconds()
+	if err := checkLicenses(filepath.Join(dir, "root")); err != nil {
+		return fmt.Errorf("the image's licences: %w", err)
+	}
 	service, err := net.Listen("tcp", lan.NodeIP+":0")
 	if err != nil {
 		return err
@@ -78,6 +82,25 @@ func runKubernetes(ctx context.Context, t *trial) error {
 	relay, queue := clients.Log.TakeGaps()
 	t.seen["relayGapMs"], t.seen["queueGapMs"] = relay.Milliseconds(), queue.Milliseconds()
 	return errors.Join(clients.Finish(ctx), judgeCluster(t, clients.Log), context.Cause(ctx))
+}
+
+// checkLicenses checks that an unpacked image has the project's licence, and a notice for each module of its binary.
+func checkLicenses(root string) error {
+	build, err := buildinfo.ReadFile(filepath.Join(root, "hyroute"))
+	if err != nil {
+		return err
+	}
+	notices, err := os.ReadFile(filepath.Join(root, "licenses/THIRD-PARTY-LICENSES"))
+	if err != nil {
+		return err
+	}
+	for _, module := range build.Deps {
+		if !strings.Contains(string(notices), "==== "+module.Path+" "+module.Version+":") {
+			return fmt.Errorf("%s has no notice", module.Path)
+		}
+	}
+	_, err = os.Stat(filepath.Join(root, "licenses/LICENSE"))
+	return err
 }
 
 // writeTLSSecret fills a folder as Kubernetes mounts a TLS secret, and returns settings that trust its certificate.

@@ -16,6 +16,7 @@ import { basename, dirname, extname, join, relative, resolve, sep } from "node:p
 import { fileURLToPath } from "node:url";
 import { brotliCompressSync, constants } from "node:zlib";
 import { build } from "esbuild";
+import { goNotices, npmNotices } from "./licenses.mjs";
 import { collectManual, linkMentions } from "./manual.mjs";
 
 const web = fileURLToPath(new URL(".", import.meta.url));
@@ -181,6 +182,7 @@ async function buildForJest() {
  * Bundles a page as an application would: each file but index.html has a hash in its name.
  * @param {string} name the folder of the sources, and the name of the script and style sheet in it
  * @param {{ template: string, outdir: string, splitting?: boolean, plugins?: import("esbuild").Plugin[] }} options
+ * @returns {Promise<string[]>} the bundled source files
  */
 async function buildPage(name, { template, outdir, splitting, plugins = [] }) {
   mkdirSync(outdir, { recursive: true });
@@ -210,6 +212,7 @@ async function buildPage(name, { template, outdir, splitting, plugins = [] }) {
   for (const [output, { entryPoint }] of Object.entries(metafile.outputs))
     if (entryPoints.includes(entryPoint)) html = html.replace(`"${name}${extname(output)}"`, `"${basename(output)}"`);
   writeFileSync(join(outdir, "index.html"), html);
+  return Object.keys(metafile.inputs);
 }
 
 function buildConsole() {
@@ -228,16 +231,11 @@ function buildConsole() {
 }
 
 /**
- * Collects the licences of the bundled libraries, which require that their notices are passed on.
- * @param {string[]} library
+ * Writes the notices for everything in dist: the module, the scripts and the pages.
+ * @param {string[]} bundled the bundled source files
  */
-function writeLicenses(library) {
-  const folders = library.flatMap((path) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []);
-  const notices = [...new Set(folders)].sort().map((folder) => {
-    const file = readdirSync(join(web, folder)).find((name) => /^licen[cs]e/i.test(name));
-    return `${folder.split("node_modules/").at(-1)}\n\n${readFileSync(join(web, folder, file), "utf8")}`;
-  });
-  writeFileSync(join(dist, "THIRD-PARTY-LICENSES"), notices.join("\n\n"));
+function writeLicenses(bundled) {
+  writeFileSync(join(dist, "THIRD-PARTY-LICENSES"), goNotices("./wasm", "wasip1/wasm") + npmNotices(bundled, web));
   copyFileSync(join(web, "../LICENSE"), join(dist, "LICENSE"));
 }
 
@@ -291,10 +289,14 @@ function compress() {
 rmSync(dist, { recursive: true, force: true });
 mkdirSync(dist);
 const library = await buildLibrary();
-await Promise.all([buildForJest(), buildPage("page", { template: "../index.html", outdir: dist }), buildConsole()]);
+const [demoPage, consolePage] = await Promise.all([
+  buildPage("page", { template: "../index.html", outdir: dist }),
+  buildConsole(),
+  buildForJest(),
+]);
 copyFileSync(module, join(dist, "hyroute.wasm"));
 buildTypes();
 writeManual();
 compress();
 const copied = await buildCopies();
-writeLicenses([...library, ...copied]);
+writeLicenses([...library, ...copied, ...demoPage, ...consolePage]);

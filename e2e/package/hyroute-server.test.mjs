@@ -3,11 +3,12 @@ import assert from "node:assert/strict";
 import { readFileSync, symlinkSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { test } from "node:test";
-import { Program } from "../../internal/testbed/launcher.mjs";
+import { hyroute, Program } from "../../internal/testbed/launcher.mjs";
 import { long } from "../../internal/testbed/tier.mjs";
 import { launchOptions } from "../../web/test/real/chromium.mjs";
 import { serve } from "../../web/test/real/serve.mjs";
 import { writeExamples } from "./guides.mjs";
+import { assertCommandNotices } from "./licenses.mjs";
 import { startRegistry } from "./registry.mjs";
 import { folder, install, pack, packServer, root, run, runtimes, tools, writeFiles } from "./workspace.mjs";
 
@@ -61,6 +62,15 @@ test("npm ci takes the files of make dist on another platform", async () => {
   writeFiles(project, { "platform.cjs": 'Object.defineProperty(process, "platform", { value: "freebsd" });' });
   const output = await run(project, ["npm", "ci", "--offline"], { NODE_OPTIONS: "--require ./platform.cjs" });
   assert.match(output, /added 2 packages/);
+});
+
+test("each binary's package has the licence notices of its platform", async () => {
+  const project = await install("licenses", binary, noRegistry);
+  await assertCommandNotices(join(project, "node_modules", binaryPackage, "THIRD-PARTY-LICENSES"), hyroute);
+  assert.match(readFileSync(join(project, "node_modules/hyroute-server/LICENSE"), "utf8"), /Apache License/);
+  const windows = tarballs.find((path) => path.includes("win32"));
+  const notices = await run(project, ["tar", "-xOf", windows, "package/THIRD-PARTY-LICENSES"]);
+  assert.ok(notices.includes("/mousetrap "), "cobra links this module only on Windows");
 });
 
 test("npx, and the programs of docs/testing.md", async (t) => {

@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { long } from "../../internal/testbed/tier.mjs";
 import { freePort } from "../../web/test/real/message-node.mjs";
+import { assertClientNotices, assertCommandNotices } from "./licenses.mjs";
 import { exchanged, folder, freshRepository, install, installTarball, root, run, start } from "./workspace.mjs";
 
 const repository = await freshRepository("source");
@@ -24,6 +25,7 @@ test("npm install from a git URL", long, async (t) => {
   const project = await install("from git", "--omit=dev", `git+${pathToFileURL(repository)}`);
   const files = (project) => readdirSync(join(project, "node_modules/hyroute/dist"), { recursive: true }).sort();
   assert.deepEqual(files(project), files(fromTarball));
+  assertClientNotices(project);
   await exchangeThrough(t, join(root, "bin/hyroute"), project);
 });
 
@@ -44,5 +46,7 @@ for (const [name, env] of Object.entries({ "the installed Go": {}, "Go 1.27": { 
     const project = await install(name, join(dist, tarball), ...server.map((file) => join(dist, "server", file)));
     const { address } = await exchangeThrough(t, join(project, "node_modules/.bin/hyroute"), project);
     assert.match(await (await fetch(`http://${address}/`)).text(), /<title>hyroute/);
+    const notices = readdirSync(dist).find((file) => file.startsWith("THIRD-PARTY-LICENSES-"));
+    await assertCommandNotices(join(dist, notices), join(dist, "hyroute"));
   });
 }

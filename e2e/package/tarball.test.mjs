@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { freePort, startNode } from "../../web/test/real/message-node.mjs";
 import { assertMarkedErrors, codeBlocks, programs } from "../../web/test/types/compile.mjs";
+import { assertClientNotices } from "./licenses.mjs";
 import { exchanged, installTarball, pack, root, run, runtimes, tools } from "./workspace.mjs";
 
 const tarball = await pack();
@@ -50,6 +51,8 @@ test("typed messages work in TypeScript 5 as the manual says", async () => {
   assertMarkedErrors({ tsc: compilers[5], folder, files: { ...programs(), ...examples }, options });
   assert.equal(await run(folder, [process.execPath, "out/validated.js"]), "6\nrefused");
 });
+
+test("the package has its licence notices", () => assertClientNotices(project));
 
 test("publint finds nothing", async () => {
   assert.match(await run(project, [join(tools, ".bin/publint"), "run", "--strict", tarball]), /All good/);

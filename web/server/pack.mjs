@@ -4,6 +4,7 @@ import { chmodSync, cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeF
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { commandNotices } from "../licenses.mjs";
 
 const here = fileURLToPath(new URL(".", import.meta.url));
 const manifest = JSON.parse(readFileSync(join(here, "package.json"), "utf8"));
@@ -51,6 +52,7 @@ function packBinary(destination, argument, isOnlyBinary) {
     const copy = join(folder, os === "win32" ? "hyroute.exe" : "hyroute");
     cpSync(binary, copy, { dereference: true });
     chmodSync(copy, 0o755);
+    writeFileSync(join(folder, "THIRD-PARTY-LICENSES"), commandNotices(`${goos}/${goarch}`));
   });
   return name;
 }
