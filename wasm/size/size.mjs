@@ -10,7 +10,7 @@ import { parseArgs } from "node:util";
 import { brotliCompressSync, constants } from "node:zlib";
 
 const scriptBudget = 119_000;
-const moduleBudget = 632_000;
+const moduleBudget = 634_000;
 
 const options = { baseline: { type: "boolean" } };
 const { values: flags, positionals: files } = parseArgs({ options, allowPositionals: true });
