@@ -67,9 +67,9 @@ func (out *sendHalf) roomToNumber(t *Table) bool {
 	return out.unseenCost <= window && (out.undoneCost <= window || out.part != nil && out.outstanding.len() == 0)
 }
 
-// nextQueued returns the index of the queued message that may be numbered now, or -1.
+// nextQueued returns the index of the queued message that may be numbered now, or -1. The queue must not be empty.
 func (out *sendHalf) nextQueued(t *Table) int {
-	if out.queue.len() == 0 || out.probe.pending || !out.roomToNumber(t) {
+	if out.probe.pending || !out.roomToNumber(t) {
 		return -1
 	}
 	if !out.handshake.offer.selective {

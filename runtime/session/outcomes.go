@@ -23,14 +23,12 @@ func (out *sendHalf) moveSeen(t *Table, n uint64) (advanced bool) {
 	return true
 }
 
-// release frees the chunks up to done, and settles the messages that end among them.
+// release advances base to done. It frees the chunks between them, and settles the messages that end among them.
 func (out *sendHalf) release(t *Table, done uint64) {
-	if out.base < done {
-		out.undoneCost -= out.chunks.cost(out.base, done)
-		out.unseenCost -= out.chunks.cost(max(out.base, out.seen), done)
-		out.chunks.release(done)
-		out.base = done
-	}
+	out.undoneCost -= out.chunks.cost(out.base, done)
+	out.unseenCost -= out.chunks.cost(max(out.base, out.seen), done)
+	out.chunks.release(done)
+	out.base = done
 	n := 0
 	for _, m := range out.outstanding.list() {
 		if m.end > done {

@@ -104,8 +104,8 @@ func (s *Session) applyReport(t *Table, h *frame.Header, dst, have uint64, moved
 		accepts := s.in.rinc == 0 && have == hs.inc && h.Seen > s.out.base
 		if s.out.base < h.Done {
 			s.tx.stopInquiry()
+			s.out.release(t, h.Done)
 		}
-		s.out.release(t, h.Done)
 		seen := h.Seen
 		if have != hs.inc {
 			seen = s.out.base // the peer goes back to done when it follows the new incarnation
@@ -118,8 +118,8 @@ func (s *Session) applyReport(t *Table, h *frame.Header, dst, have uint64, moved
 					s.tx.cursors[i].path.flight.loseAll() // those frames were addressed to the peer's old incarnation
 				}
 			}
-		} else {
-			s.moveSeen(t, max(seen, s.out.seen))
+		} else if max(seen, s.out.base) > s.out.seen {
+			s.moveSeen(t, seen)
 		}
 		if have == hs.inc {
 			hs.confirm()
@@ -140,8 +140,11 @@ func (s *Session) applyReport(t *Table, h *frame.Header, dst, have uint64, moved
 // moveSeen sets how far the peer has received the send stream.
 func (s *Session) moveSeen(t *Table, n uint64) {
 	advanced := s.out.moveSeen(t, n)
-	if advanced {
-		s.tx.seenAdvanced(t)
+	if !advanced {
+		return
+	}
+	s.tx.seenAdvanced(t)
+	if s.in.pending.len() > 0 {
 		s.in.releaseSeenRefusals(t)
 	}
 }

@@ -32,9 +32,9 @@ func (s *Session) connectParts() {
 }
 
 // post queues m and returns "", or returns the reason for rejecting it.
-func (s *Session) post(t *Table, m Message) (reason string) {
+func (s *Session) post(t *Table, m *Message) (reason string) {
 	direct := m.Direct || s.tx.bulk.barred && !s.idle()
-	reason = s.out.enqueue(t, s, &m)
+	reason = s.out.enqueue(t, s, m)
 	if reason != "" {
 		return reason
 	}

@@ -176,7 +176,7 @@ func (t *Table) Post(url address.Address, key Key, stub uint64, m Message) (reas
 		return "too-many"
 	}
 	t.touchSession(s)
-	return s.post(t, m)
+	return s.post(t, &m)
 }
 
 // FrameReceived processes a session frame from a stub. handle is the node's handle for the sender, or 0 on a data

@@ -7,7 +7,7 @@ func (s *Session) hasChunkReady(t *Table) bool {
 	if s.out.part != nil {
 		return s.out.roomToNumber(t)
 	}
-	return len(s.in.refusals) > 0 || s.in.reportsDue(t) || s.out.nextQueued(t) >= 0
+	return len(s.in.refusals) > 0 || s.in.reportsDue(t) || s.out.queue.len() > 0 && s.out.nextQueued(t) >= 0
 }
 
 // numberNext numbers a report of the receive half, or else a chunk of the send half, and reports whether it did. A

@@ -138,12 +138,15 @@ func (tx *transmitter) seenAdvanced(t *Table) {
 	}
 }
 
-// checkRTO handles an expired retransmission timeout. It doubles the timeout, and checks a lone relay for a loss. Other
-// paths are rewound, and put into doubt if they are health-checked.
 func (tx *transmitter) checkRTO(t *Table) {
-	if tx.rtoAt == 0 || t.now < tx.rtoAt {
-		return
+	if tx.rtoAt != 0 && t.now >= tx.rtoAt {
+		tx.timeOut(t)
 	}
+}
+
+// timeOut handles an expired retransmission timeout. It doubles the timeout, and checks a lone relay for a loss. Other
+// paths are rewound, and put into doubt if they are health-checked.
+func (tx *transmitter) timeOut(t *Table) {
 	if !tx.session.unseen() {
 		tx.rtoAt = 0
 		return
