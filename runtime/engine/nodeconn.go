@@ -15,6 +15,14 @@ const (
 	codeServerError = 500
 )
 
+// No pause between attempts to reconnect skips this window, which is in milliseconds from the disconnect. A client that
+// was offline for 3 s thus returns within the 4 s for which a room waits. The window is as long as that of the first
+// attempt, so that it spreads a crowd as widely.
+const (
+	returnWindowStart  = 3100
+	returnWindowLength = 500
+)
+
 // nodeConn is the connection to one node. It reconnects with backoff and queues plain messages meanwhile.
 type nodeConn struct {
 	timer // the next reconnect, or the timeout of the liveness probe
@@ -121,13 +129,24 @@ func (n *nodeConn) disconnected(ev *StubChanged) {
 	case fellSilent: // the timeout has already served as a backoff, and the host may have another socket ready
 		t.emit(&ConnectStub{Stub: n.stub})
 	case n.due == 0:
-		longest := backoff(t.numbers.Reconnect, n.tries, t.numbers.ReconnectMax)
-		if t.now < n.lostAt+t.numbers.Soon { // the node is probably only restarting
-			longest = min(longest, t.numbers.ReconnectSoon)
-		}
+		t.timers.set(n, n.drawNextAttempt())
 		n.tries++
-		t.timers.set(n, t.now+1+t.random.Below(longest))
 	}
+}
+
+// drawNextAttempt returns a random time for the next attempt to reconnect.
+func (n *nodeConn) drawNextAttempt() uint64 {
+	t := n.table
+	longest := backoff(t.numbers.Reconnect, n.tries, t.numbers.ReconnectMax)
+	if t.now < n.lostAt+t.numbers.Soon { // the node is probably only restarting
+		longest = min(longest, t.numbers.ReconnectSoon)
+	}
+	due := t.now + 1 + t.random.Below(longest)
+	window := n.lostAt + returnWindowStart
+	if t.now < window && due > window+returnWindowLength {
+		return window + t.random.Below(returnWindowLength)
+	}
+	return due
 }
 
 func (n *nodeConn) socketLost() {

@@ -58,3 +58,24 @@ func TestANodeIsTriedOftenAtFirst(t *testing.T) {
 		t.Errorf("later the longest pause was %d ms, not about 20 000", longestLate)
 	}
 }
+
+// A room waits 4 s for a member, which also needs some round trips to log in.
+func TestReconnectFollowsAShortOutageInTime(t *testing.T) {
+	const lost, outage, latest = 60_000, 3000, 3600
+	for seed := range tier.EachSeed(300) {
+		e, _, _ := New(Config{Runtime: self, Seed: seed + 1})
+		e.Step(1000, &StubChanged{Stub: 1, Status: StatusLive})
+		roundTrip := Instant(seed % 100)
+		var attempt Instant
+		for failed := Instant(lost); attempt < lost+outage; failed = attempt + roundTrip {
+			effects := e.Step(failed, &StubChanged{Stub: 1, Status: StatusDisconnected})
+			for len(find[*ConnectStub](effects)) == 0 {
+				attempt = Instant(find[*Wake](effects)[0].At)
+				effects = e.Step(attempt, &TimePassed{})
+			}
+		}
+		if attempt > lost+latest {
+			t.Fatalf("seed %d: the first attempt after the outage came %d ms after the loss", seed, attempt-lost)
+		}
+	}
+}

@@ -3,7 +3,6 @@ package outagetest
 
 import (
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -34,7 +33,7 @@ func TestOutagesMatchTheManual(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			r := play(t, w, o)
 			time.Sleep(time.Minute) // a duplicate or a late warning would show now
-			if got := r.outcome(); !allows(want, got) {
+			if got := r.outcome(); got != want {
 				t.Errorf("got %q, but the manual says %q", got, want)
 			}
 		})
@@ -47,16 +46,8 @@ func TestDurableRestartsMatchTheManual(t *testing.T) {
 		t.Parallel()
 		r := play(t, w, o)
 		t.Logf("the outcome so far: %s", r.outcome())
-		testbed.Eventually(t, "the outcome is: "+want, func() bool { return allows(want, r.outcome()) })
+		testbed.Eventually(t, "the outcome is: "+want, func() bool { return r.outcome() == want })
 	})
-}
-
-// allows reports whether an outcome fits a cell. One cell depends on the random pauses between attempts to reconnect.
-func allows(cell, outcome string) bool {
-	if cell == "Arrives, or `gap`" {
-		return slices.Contains([]string{"Arrives", "Arrives, with `gap`", "Lost, with `gap`"}, outcome)
-	}
-	return outcome == cell
 }
 
 // eachCell runs a subtest for each cell of the durable columns, or of the others.
