@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hyroute/hyroute/node/internal/static"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -35,7 +36,7 @@ type stubDescriptor struct {
 }
 
 func (c catalogue) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if !readOnly(w, r) {
+	if !static.ReadOnly(w, r) {
 		return
 	}
 	if r.URL.Path != cataloguePath+"default.json" {

@@ -19,6 +19,11 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
+// DefaultPolicy is the default Content-Security-Policy of the page. It allows the page's own scripts and WebAssembly,
+// and connections to any node.
+const DefaultPolicy = "default-src 'self'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; " +
+	"connect-src 'self' ws: wss: http: https:; worker-src 'self' blob:; object-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'self'"
+
 // Config configures a Node. Only Domain is required.
 type Config struct {
 	Domain        string      // the domain served, as in addresses: "example.org", "localhost:8080"

@@ -14,6 +14,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
 	"github.com/hyroute/hyroute/node/internal/fanout"
 	"github.com/hyroute/hyroute/node/internal/registry"
+	"github.com/hyroute/hyroute/node/internal/static"
 	"github.com/hyroute/hyroute/node/internal/upload"
 	"github.com/hyroute/hyroute/runtime/address"
 )
@@ -26,7 +27,7 @@ type Node struct {
 	tasks    *tasks
 	runID    string // tells a returning client whether this is the process that has its session
 
-	static    *staticFiles
+	static    *static.Files
 	catalogue catalogue
 	sockets   *socketTable
 	admission *admission
@@ -55,7 +56,7 @@ func New(c Config) (*Node, error) {
 	if err := c.fill(); err != nil {
 		return nil, err
 	}
-	n := &Node{config: c, tasks: newTasks(c.Clock), static: newStaticFiles(c.Web, c.Policy), runID: identity.Nonce()}
+	n := &Node{config: c, tasks: newTasks(c.Clock), static: static.New(c.Web, c.Policy), runID: identity.Nonce()}
 	var local engine.Bus
 	if c.Cluster != nil {
 		n.mesh, local = c.Cluster.Mesh(), c.Cluster.Local()

@@ -18,7 +18,7 @@ var parts = map[string][]string{
 		"dispatcher", "unacked", "failedMessages",
 	},
 	"node": {
-		"tasks", "socketTable", "routeTable", "allocationTable", "wakeups", "catalogue", "staticFiles", "directory",
+		"tasks", "socketTable", "routeTable", "allocationTable", "wakeups", "catalogue", "directory",
 		"forwarder", "socket", "sendBuffer", "relay", "router", "requests", "backlog", "sessionControl", "settings",
 		"peerWatches", "pacer", "repeatFilter", "socketProgress", "heldMessages", "connectionWatch", "recheckNotifier",
 		"admission", "lagMeter", "liveness",

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/hyroute/hyroute/node"
+	"github.com/hyroute/hyroute/node/internal/static"
 )
 
 const consolePath = "/console"
@@ -31,7 +31,7 @@ func withConsole(files fs.FS, next http.Handler) http.Handler {
 	if files == nil {
 		return next
 	}
-	console := http.StripPrefix(consolePath, node.FileServer(files, consolePolicy))
+	console := http.StripPrefix(consolePath, static.New(files, consolePolicy))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.URL.Path == consolePath:

@@ -1,4 +1,5 @@
-package node
+// Package static serves the files of the demo page and the console.
+package static
 
 import (
 	"bytes"
@@ -14,11 +15,6 @@ import (
 	"time"
 )
 
-// DefaultPolicy is the default Content-Security-Policy of the page. It allows the page's own scripts and WebAssembly,
-// and connections to any node.
-const DefaultPolicy = "default-src 'self'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; " +
-	"connect-src 'self' ws: wss: http: https:; worker-src 'self' blob:; object-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'self'"
-
 // contentTypes lists the only file types that are served. The system's MIME table is not used, because it differs
 // between computers.
 var contentTypes = map[string]string{
@@ -31,9 +27,9 @@ var contentTypes = map[string]string{
 // compressed lists the encodings and suffixes of a file's precompressed variants, in order of preference.
 var compressed = []struct{ coding, suffix string }{{"br", ".br"}, {"gzip", ".gz"}}
 
-// staticFiles serves regular files, without directory listings or hidden files. Browsers revalidate a file without a
+// Files serves regular files, without directory listings or hidden files. Browsers revalidate a file without a
 // hash in its name by ETag on each visit, so that the page and its modules always have matching versions.
-type staticFiles struct {
+type Files struct {
 	files  fs.FS
 	policy string
 
@@ -48,16 +44,14 @@ type cachedETag struct {
 	size int64
 }
 
-func newStaticFiles(files fs.FS, policy string) *staticFiles {
-	return &staticFiles{files: files, policy: policy, etags: map[string]cachedETag{}}
+// New returns a handler that serves files, with policy as their Content-Security-Policy. files may be nil.
+func New(files fs.FS, policy string) *Files {
+	return &Files{files: files, policy: policy, etags: map[string]cachedETag{}}
 }
 
-// FileServer serves files as a node serves Config.Web, with policy as their Content-Security-Policy.
-func FileServer(files fs.FS, policy string) http.Handler { return newStaticFiles(files, policy) }
-
 // ServeHTTP implements http.Handler.
-func (s *staticFiles) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if !readOnly(w, r) {
+func (s *Files) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if !ReadOnly(w, r) {
 		return
 	}
 	name := strings.TrimPrefix(path.Clean("/"+r.URL.Path), "/")
@@ -108,7 +102,7 @@ func cacheControl(name string) string {
 }
 
 // serve sends a file. It reports false, without responding, if name is not a readable regular file.
-func (s *staticFiles) serve(w http.ResponseWriter, r *http.Request, name, kind, coding string) bool {
+func (s *Files) serve(w http.ResponseWriter, r *http.Request, name, kind, coding string) bool {
 	f, err := s.files.Open(name)
 	if err != nil {
 		return false
@@ -141,7 +135,7 @@ func (s *staticFiles) serve(w http.ResponseWriter, r *http.Request, name, kind, 
 }
 
 // etag returns a hash of the file's content. The hash is cached until the modification time or size changes.
-func (s *staticFiles) etag(name string, stat fs.FileInfo, content io.ReadSeeker) (string, error) {
+func (s *Files) etag(name string, stat fs.FileInfo, content io.ReadSeeker) (string, error) {
 	s.mu.Lock()
 	m, ok := s.etags[name]
 	s.mu.Unlock()
@@ -162,8 +156,8 @@ func (s *staticFiles) etag(name string, stat fs.FileInfo, content io.ReadSeeker)
 	return m.etag, nil
 }
 
-// readOnly reports whether the method is GET or HEAD, and otherwise responds with 405.
-func readOnly(w http.ResponseWriter, r *http.Request) bool {
+// ReadOnly reports whether the method is GET or HEAD, and otherwise responds with 405.
+func ReadOnly(w http.ResponseWriter, r *http.Request) bool {
 	if r.Method == http.MethodGet || r.Method == http.MethodHead {
 		return true
 	}
