@@ -8,6 +8,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/hyroute/hyroute/node/auth"
+	"github.com/hyroute/hyroute/node/internal/audit"
 	"github.com/hyroute/hyroute/node/internal/refusal"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -163,7 +164,7 @@ func (c *client) mayMessage(to *route) bool {
 	}
 	permitted := login.MayMessage(to.sharedLogin.Load())
 	if !permitted {
-		login.ReportRefusal(to.url.String(), auth.PermissionMessage)
+		login.ReportRefusal(to.url.String(), audit.PermissionMessage)
 	}
 	return permitted
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/hyroute/hyroute/internal/netwrite"
 	"github.com/hyroute/hyroute/internal/nonblocking"
 	"github.com/hyroute/hyroute/internal/pacing"
-	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/drops"
+	"github.com/hyroute/hyroute/node/internal/audit"
 )
 
 // A socket reads, writes, pings and closes a client's WebSocket. It has one reader goroutine for its lifetime, and a
@@ -166,7 +166,7 @@ func (s *socket) write() {
 		lost := countText(unwritten)
 		releaseCharged(c.node.config.Budget, batch)
 		if errors.Is(err, os.ErrDeadlineExceeded) && s.closing.Load() == nil {
-			c.login.Load().ReportRemoval("", auth.RemovedSlow)
+			c.login.Load().ReportRemoval("", audit.RemovedSlow)
 		}
 		if err != nil {
 			c.node.config.Drops.Add(drops.Offline, c.url(), lost+s.out.end(true))
@@ -242,7 +242,7 @@ func (s *socket) pong(payload []byte) {
 // dropSilent closes the TCP connection of a client that would not answer a close frame either.
 func (s *socket) dropSilent() {
 	if s.closing.Load() == nil {
-		s.client.login.Load().ReportRemoval("", auth.RemovedLost)
+		s.client.login.Load().ReportRemoval("", audit.RemovedLost)
 		s.tcp.Close()
 	}
 }
@@ -296,7 +296,7 @@ func (s *socket) checkQueued(result queueResult) bool {
 		c.node.config.Drops.Add(dropSlowClient, c.url(), 1)
 	default:
 		c.node.config.Logger.Info("client is too slow", "runtime", c.url(), "limit", "limits.sendBuffer")
-		c.login.Load().ReportRemoval("", auth.RemovedSlow)
+		c.login.Load().ReportRemoval("", audit.RemovedSlow)
 		c.node.counters.slowClients.Add(1)
 		c.node.config.Drops.Add(dropSlowClient, c.url(), 1)
 		s.closeWith(closeTooSlow, "too slow")

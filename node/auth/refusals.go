@@ -1,32 +1,19 @@
 package auth
 
-// A RefusalObserver is an Observer that is also told why clients are refused or removed.
-type RefusalObserver interface {
+// A refusalObserver is an Observer that is also told why clients are refused or removed.
+type refusalObserver interface {
 	// Refused reports that a client lacks a permission for a name.
 	Refused(c Client, name, permission string)
 	// Removed reports that the node has ended a connection, or the membership in a room if that is not empty.
 	Removed(c Client, room, reason string)
 }
 
-// The permissions of a refusal, besides those of destinations.Use.
-const (
-	PermissionLogin    = "login"
-	PermissionRegister = "register"
-	PermissionMessage  = "message"
-)
-
-// The reasons for which a connection is removed.
-const (
-	RemovedLost = "lost" // the client has stopped answering
-	RemovedSlow = "slow" // the client has not read what was sent to it
-)
-
 // ReportRefusal tells the observer that a client was refused whose Login is not at hand. a may be nil.
 func ReportRefusal(a *Authenticator, c Client, name, permission string) {
 	if a == nil {
 		return
 	}
-	if o, ok := a.observer.(RefusalObserver); ok {
+	if o, ok := a.observer.(refusalObserver); ok {
 		o.Refused(c, name, permission)
 	}
 }
@@ -41,7 +28,7 @@ func (l *Login) ReportRemoval(room, reason string) {
 	if l == nil {
 		return
 	}
-	if o, ok := l.auth.observer.(RefusalObserver); ok {
+	if o, ok := l.auth.observer.(refusalObserver); ok {
 		o.Removed(l.client(), room, reason)
 	}
 }

@@ -2,18 +2,13 @@ package destinations
 
 import "github.com/hyroute/hyroute/runtime/address"
 
-// A RefusalObserver learns that a user lacks a permission. It must not block.
-type RefusalObserver interface {
-	Refused(u *User, use Use, to address.Destination)
-}
+// A refusalFunc learns that a user lacks a permission. It must not block, nor reveal a temporary destination's name.
+type refusalFunc = func(u *User, use Use, to address.Destination)
 
-func report(o RefusalObserver, u *User, use Use, to address.Destination) {
-	if o == nil {
+func report(refused refusalFunc, u *User, use Use, to address.Destination) {
+	if refused == nil {
 		return
 	}
-	if to.Temporary { // its name is a secret
-		to.Name = "hidden"
-	}
 	to.Parameters = ""
-	o.Refused(u, use, to)
+	refused(u, use, to)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/audit"
 	"github.com/hyroute/hyroute/node/internal/serial"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -238,7 +239,7 @@ func (r *request) serve() {
 			r.release()
 		}
 		if errors.Is(err, auth.ErrLoginRequired) && !r.releases() {
-			auth.ReportRefusal(r.service.Auth, auth.Client{Protocol: destinations.Native}, r.At, auth.PermissionLogin)
+			auth.ReportRefusal(r.service.Auth, auth.Client{Protocol: destinations.Native}, r.At, audit.PermissionLogin)
 		}
 		r.refuse(err)
 		return

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/audit"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -81,7 +82,7 @@ func newObserver(registry prometheus.Registerer, logger *slog.Logger) *observer 
 	for _, use := range []destinations.Use{destinations.Send, destinations.Consume, destinations.Manage} {
 		o.refusals.WithLabelValues(string(use))
 	}
-	for _, reason := range []string{auth.RemovedLost, auth.RemovedSlow} {
+	for _, reason := range []string{audit.RemovedLost, audit.RemovedSlow} {
 		o.clients.WithLabelValues(reason)
 		o.members.WithLabelValues(reason)
 	}
@@ -185,6 +186,6 @@ func (o *observer) ClaimIgnored(c auth.Client, cause error) {
 // resolverRefusals passes a resolver's refusals to the authenticator's observer.
 type resolverRefusals struct{ auth *auth.Authenticator }
 
-func (r resolverRefusals) Refused(u *destinations.User, use destinations.Use, to address.Destination) {
+func (r resolverRefusals) report(u *destinations.User, use destinations.Use, to address.Destination) {
 	auth.ReportRefusal(r.auth, auth.Client{User: u.ID()}, to.String(), string(use))
 }

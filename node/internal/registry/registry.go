@@ -10,6 +10,7 @@ import (
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/engine"
+	"github.com/hyroute/hyroute/node/internal/audit"
 	"github.com/hyroute/hyroute/node/internal/refusal"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -169,7 +170,7 @@ func (r *Registry) Create(runtime address.Address, login *auth.Login, request *R
 		return refusal.New(403, "body.value.runtime: must be the runtime that this socket opened")
 	}
 	if err := cmp.Or(r.mayOwn(runtime, login, v.url), r.mayLabel(login, v.user)); err != nil {
-		login.ReportRefusal(v.url.String(), auth.PermissionRegister)
+		login.ReportRefusal(v.url.String(), audit.PermissionRegister)
 		return err
 	}
 	abandoned := r.abandonedBy(v.url, login)

@@ -13,6 +13,7 @@ import (
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/audit"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -130,7 +131,7 @@ func (g *gate) loginFor(runtime address.Address, room string) (*auth.Login, erro
 	login, err := g.auth.Runtime(runtime)
 	if errors.Is(err, auth.ErrLoginRequired) {
 		client := auth.Client{Protocol: destinations.Native}
-		err = &denial{err, func() { auth.ReportRefusal(g.auth, client, g.topic(room).String(), auth.PermissionLogin) }}
+		err = &denial{err, func() { auth.ReportRefusal(g.auth, client, g.topic(room).String(), audit.PermissionLogin) }}
 	}
 	return login, err
 }

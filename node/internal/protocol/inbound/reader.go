@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/auth"
+	"github.com/hyroute/hyroute/node/internal/audit"
 )
 
 const (
@@ -53,12 +54,12 @@ func (r *Reader) Read(b []byte) (int, error) {
 	if cause := r.Cause(); cause != nil && errors.Is(err, os.ErrDeadlineExceeded) {
 		err = cause
 	}
-	r.reportTimeout(err, auth.RemovedLost)
+	r.reportTimeout(err, audit.RemovedLost)
 	return n, err
 }
 
 // WriteFailed takes the error with which writing to the client has ended.
-func (r *Reader) WriteFailed(err error) { r.reportTimeout(err, auth.RemovedSlow) }
+func (r *Reader) WriteFailed(err error) { r.reportTimeout(err, audit.RemovedSlow) }
 
 func (r *Reader) reportTimeout(err error, reason string) {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
