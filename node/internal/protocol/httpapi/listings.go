@@ -83,10 +83,16 @@ func (s *Service) listQueues(c *call) *response {
 	if answer.Next != nil {
 		body["next"] = base64.RawURLEncoding.EncodeToString(answer.Next)
 	}
-	if user := c.caller.login.User(); !mayBrowseAny(s.options.Queues.Resolver, user, pattern) {
-		body["warning"] = fmt.Sprintf("user %q has the permission browse for no such queue or topic", user.ID())
+	return jsonResponse(withWarning(body, s.whyNoQueues(c, pattern)))
+}
+
+// whyNoQueues explains why the caller may browse nothing that a valid pattern matches. It is empty if the caller may.
+func (s *Service) whyNoQueues(c *call, pattern string) string {
+	user := c.caller.login.User()
+	if mayBrowseAny(s.options.Queues.Resolver, user, pattern) {
+		return ""
 	}
-	return jsonResponse(body)
+	return fmt.Sprintf("user %q has the permission browse for no such queue or topic", user.ID())
 }
 
 // mayBrowseAny reports whether a user may browse anything that a valid pattern matches.
