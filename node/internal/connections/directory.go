@@ -102,6 +102,10 @@ func (d *Directory) List(ctx context.Context, visible func(user string) bool, af
 			later = append(later, keyed{key, &all[i]})
 		}
 	}
+	if len(later) == 0 { // there is nothing to measure
+		page.Complete = true
+		return page
+	}
 	slices.SortFunc(later, func(a, b keyed) int { return strings.Compare(a.key, b.key) })
 	if len(later) > limit {
 		later = later[:limit]
