@@ -32,7 +32,8 @@ const program = {
   "a/NOTICE": "notice",
   "a/PATENTS": "patents",
   "a/copied/COPYING": "nested",
-  "a/copied/linked/license.go": "package linked",
+  "a/copied/linked/license.go": "// Copyright 2020 Example Project\n\npackage linked",
+  "a/copied/linked/more.go": "// Copyright 2021 Example Project\n\npackage linked\n\n/* Copyright (c) Other Project */",
   "a/unlinked/LICENSE": "unlinked",
   "bare/go.mod": "module example.org/bare",
   "bare/NOTICE": "no licence",
@@ -43,7 +44,8 @@ test("a Go program has the notices of Go and of its linked packages", (t) => {
   const notices = goNotices(".", "linux/amd64", folderWith(t, program));
   assert.match(notices, goLicense);
   const texts = notices.match(/(?<=^==== example.org\/a v1.0.0: .* ====\n\n).*/gm);
-  assert.deepEqual(texts, ["licence", "in a folder", "notice", "patents", "nested"]);
+  const comments = ["/* Copyright (c) Other Project */", "// Copyright 2021 Example Project"];
+  assert.deepEqual(texts, ["licence", "in a folder", "notice", "patents", "nested", ...comments]);
 });
 
 test("a module without a licence fails on the platform that links it", (t) => {
@@ -69,6 +71,8 @@ test("each bundled npm package needs a licence, which appears once", (t) => {
     "node_modules/bare/package.json": '{ "name": "bare", "version": "1.0.0" }',
     [`${inner}/package.json`]: '{ "name": "@scope/inner", "version": "2.0.0" }',
     [`${inner}/license`]: "text",
+    [`${inner}/a.js`]: "",
+    [`${inner}/b.js`]: "",
   });
   const notices = npmNotices(["src/own.ts", `${inner}/a.js`, `${inner}/b.js`], folder);
   assert.equal(notices, "==== @scope/inner 2.0.0: license ====\n\ntext\n\n");
