@@ -21,6 +21,8 @@ const (
 	listenerRetryFor = 7 * 24 * time.Hour
 	maxListenerRetry = 15 * time.Minute
 	pausesPerOutage  = 4
+	// An object closes its socket when onStart fails, so one that closes it later than this had been working.
+	slowestStart = 2 * time.Minute
 
 	closeByObject websocket.StatusCode = 4000 // the node confirms that the runtime has closed
 	closeReplaced websocket.StatusCode = 4001 // the object has a newer socket, from another node
@@ -56,14 +58,16 @@ func (o *object) maintain(ctx context.Context) {
 				pause = firstRetry
 				busy = last
 			}
-			if !closed && time.Since(start) > retryFor {
+			if connected := time.Since(start); connected > slowestStart || !closed && connected > retryFor {
 				pause = firstRetry
 				outageStart = time.Now()
 			}
 		} else if ctx.Err() == nil && !errors.Is(err, errNotListening) {
 			o.pool.warn(o.name, err)
 		}
-		if errors.Is(err, errNotListening) || time.Since(outageStart) > listenerRetryFor {
+		// The node that has taken an object lists it. A listing here too would make the two take it from each other.
+		replaced := websocket.CloseStatus(err) == closeReplaced
+		if replaced || errors.Is(err, errNotListening) || time.Since(outageStart) > listenerRetryFor {
 			o.pool.setListening(o, false)
 			busy = time.Time{} // a further dial would create a destroyed object anew
 		}

@@ -22,8 +22,9 @@ func (d *Dialer) startRedialling() {
 	d.stop = stop
 	d.tasks.Go(func() { d.followStore(ctx) })
 	d.tasks.Go(func() {
+		unserved := map[string]time.Time{}
 		for sleep.For(ctx, redialInterval) == nil {
-			d.redial()
+			unserved = d.redial(unserved)
 		}
 	})
 }
@@ -58,14 +59,28 @@ func (d *Dialer) relist() {
 	}
 }
 
-// redial connects the listening objects that are this node's to dial, and that no node has.
-func (d *Dialer) redial() {
+// redial connects the listening objects that are this node's to dial, and that no node has. It returns since when each
+// name has matched no configured worker, and takes its previous result. Such a name is forgotten like an unreachable
+// object, and not at once, because the configuration may be wrong or another node's may be newer.
+func (d *Dialer) redial(unserved map[string]time.Time) map[string]time.Time {
+	stillUnserved := map[string]time.Time{}
 	for _, name := range d.listeners.list() {
 		d.mu.RLock()
 		p := d.pools[d.workers.Find(name)]
 		d.mu.RUnlock()
-		if p != nil && !p.has(name) && p.node.Dials(name) {
-			p.redial(name)
+		since, known := unserved[name]
+		switch {
+		case p != nil:
+			if !p.has(name) && p.node.Dials(name) {
+				p.redial(name)
+			}
+		case !known:
+			stillUnserved[name] = time.Now()
+		case time.Since(since) <= listenerRetryFor:
+			stillUnserved[name] = since
+		default:
+			d.listeners.set(name, false)
 		}
 	}
+	return stillUnserved
 }
