@@ -8,6 +8,8 @@ import { HeldMessages } from "./held-messages.ts";
 // How long handlers wait for the calls that `onStart` has begun without awaiting them.
 const setUpTime = 10_000;
 const setUpCheck = 5;
+// The version of StoredResources, and of each kind's state in it.
+const format = 1;
 // These receive nothing by themselves.
 const passiveKinds: ResourceKind[] = ["temporary queue", "log"];
 
@@ -22,6 +24,7 @@ interface Stored {
 }
 
 interface StoredResources {
+  readonly format: number;
   readonly run: string;
   readonly list: Stored[];
 }
@@ -145,8 +148,10 @@ export class Resources implements Hibernation {
     this.#frozen ??= { state: structuredClone(this.#state()) };
   }
 
+  /** After a rollback the format may be unknown. `onStart` then sets everything up anew, as in a new run. */
   get #previous(): StoredResources | undefined {
-    return this.#session().previous?.resources as StoredResources | undefined;
+    const stored = this.#session().previous?.resources as StoredResources | undefined;
+    return stored?.format === format ? stored : undefined;
   }
 
   get #lostAt(): number | undefined {
@@ -169,7 +174,7 @@ export class Resources implements Hibernation {
 
   #state(): StoredResources | undefined {
     const list = [...this.#open().map((entry) => toStored(entry, this.#idle)), ...this.#unsettled()];
-    return list.length > 0 ? { run: this.run, list } : undefined;
+    return list.length > 0 ? { format, run: this.run, list } : undefined;
   }
 
   /** One try is enough: it fails only in an outage, and the node ends a resource whose messages nobody takes. */
