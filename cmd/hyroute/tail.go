@@ -114,14 +114,22 @@ func (f *follower) watch(ctx context.Context, r *host.Runtime) error {
 		case host.Missed:
 			f.output.missed(tailLine{Topic: e.Topic}, "messages of "+e.Topic+" may be missing")
 		case host.Problem:
-			if strings.Contains(e.Text, "no longer receives messages") {
-				f.output.warn("%s", e.Text)
-			} else {
-				node.problem(e)
-			}
+			f.reportProblem(&node, e)
 		}
 	}
 	return r.Ready(ctx)
+}
+
+// reportProblem prints the problems that explain why tail shows nothing.
+func (f *follower) reportProblem(node *nodeWatch, p host.Problem) {
+	switch {
+	case strings.Contains(p.Text, "no longer receives messages"):
+		f.output.warn("%s", p.Text)
+	case strings.Contains(p.Text, "the secrets differ"):
+		f.output.warn("%s; give the room's secret with --secret-file", p.Text)
+	default:
+		node.problem(p)
+	}
 }
 
 func (f *follower) follow(ctx context.Context, r *host.Runtime) error {
@@ -147,13 +155,17 @@ func (f *follower) follow(ctx context.Context, r *host.Runtime) error {
 }
 
 func (f *follower) followTopic(ctx context.Context, r *host.Runtime) error {
-	backlog := newTailBacklog()
-	_, err := r.Topic(f.target.name).Subscribe(ctx, backlog.add)
+	begin := sync.OnceFunc(func() { f.output.begin(&f.target) }) // a message may come before Subscribe returns
+	_, err := r.Topic(f.target.name).Subscribe(observer.With(ctx), func(d *host.Delivered) error {
+		begin()
+		f.output.print(topicLine(d))
+		return nil
+	})
 	if err != nil {
 		return err
 	}
-	f.output.begin(&f.target)
-	backlog.printTo(ctx, &f.output)
+	begin()
+	<-ctx.Done()
 	return nil
 }
 

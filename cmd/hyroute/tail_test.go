@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"io"
@@ -70,31 +69,19 @@ func TestTailPrintsWhatIsPublished(t *testing.T) {
 
 func TestTailOfAnEmptyRoomKeepsNobodyOut(t *testing.T) {
 	node, _ := serve(t)
-	startTail(t, "--room=a", "--node", node, "--relay-only")
+	tail := startTail(t, "--room=a", "--node", node, "--relay-only")
 	secret := "--secret-file=" + tempFile(t, "secret", "more than sixteen bytes\n")
 	expectExit(t, 0, "Published 1 message", "", "publish", "--room=a", secret, "hello", "--node", node)
+	ctx, cancel := context.WithTimeout(t.Context(), timeouts.Long)
+	defer cancel()
+	tail.awaitLog(ctx, t, "--secret-file")
 }
 
-func TestStalledTailDropsMessagesAndSaysSo(t *testing.T) {
-	for size, kept := range map[int]int{1: backlogMessages, 1 << 20: backlogBytes >> 20} {
-		backlog := newTailBacklog()
-		message := &host.Delivered{}
-		message.Body = bytes.Repeat([]byte{0xff}, size)
-		for range kept + 5 {
-			check(t, backlog.add(message))
-		}
-		if len(backlog.messages) != kept {
-			t.Errorf("kept %d messages of %d bytes", len(backlog.messages), size)
-		}
-		var out testbed.Buffer
-		command := tailCommand()
-		command.SetOut(&out)
-		command.SetErr(&out)
-		ctx, stop := context.WithCancelCause(t.Context())
-		backlog.printTo(ctx, &tailOutput{command: command, count: 2, stop: stop})
-		if !strings.Contains(out.String(), "left out") {
-			t.Error(out.String())
-		}
+func TestTailCreatesNoTopic(t *testing.T) {
+	node, _ := serve(t)
+	startTail(t, "jobs", "--node", node, "--relay-only")
+	if out := expectExit(t, 0, "", "", "queues", "--json", "--node", node); strings.Contains(out, "topic:///jobs") {
+		t.Error(out)
 	}
 }
 

@@ -1,11 +1,13 @@
-// Package observer lets the command join a room as a read-only member, for which package host has no public option.
+// Package observer lets the command watch a room or a topic without affecting it. Package host has no public option for
+// that.
 package observer
 
 import "context"
 
 type key struct{}
 
-// With returns a context for host.Runtime.Join that asks to be read-only, whatever the user's permissions.
+// With returns a context with which Join asks to be read-only, whatever the user's permissions, and Subscribe asks for
+// a subscription that publishers do not notice.
 func With(ctx context.Context) context.Context { return context.WithValue(ctx, key{}, true) }
 
 // Wanted reports whether ctx comes from With.

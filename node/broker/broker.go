@@ -166,6 +166,10 @@ type ID struct {
 type Binding struct {
 	Filter  string // a name or a pattern, in canonical form
 	Pattern bool
+	// Observer marks a binding that never causes a publisher's refusal, and does not keep its topic from being
+	// Abandoned or deleted. A durable broker does not store the mark.
+	Observer bool
+
 	QoS     uint8  // the maximum QoS of deliveries; at 0 nothing is kept while there is no consumer
 	NoLocal string // messages with this Message.Origin are skipped
 	Data    any    // for the caller's use; a durable broker stores it only if it is a string

@@ -1,6 +1,10 @@
 package broker
 
-import "github.com/hyroute/hyroute/runtime/address"
+import (
+	"slices"
+
+	"github.com/hyroute/hyroute/runtime/address"
+)
 
 // bindingIndex finds the bindings that match a topic. The cost of a lookup does not depend on the number of unrelated
 // bindings, and nothing is cached, so changing subscriptions does not slow publishers. The broker's lock guards the
@@ -18,8 +22,13 @@ type bindingSet struct {
 	node    *trieNode[bindingSet] // nil for an exact filter
 }
 
-func (ix *bindingIndex) size() int                 { return ix.count }
-func (ix *bindingIndex) hasExact(name string) bool { return ix.exact[name] != nil }
+func (ix *bindingIndex) size() int { return ix.count }
+
+// hasExact reports whether a subscription other than an observer's names this topic.
+func (ix *bindingIndex) hasExact(name string) bool {
+	set := ix.exact[name]
+	return set != nil && slices.ContainsFunc(set.members, func(b *activeBinding) bool { return !b.Observer })
+}
 
 func (ix *bindingIndex) add(binding *activeBinding, s address.Syntax) {
 	if binding.Pattern {

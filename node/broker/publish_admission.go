@@ -34,7 +34,8 @@ func (match *topicMatch) markGuaranteed(m *Message) {
 		if match.settings == nil {
 			t.queue.mu.Lock()
 		}
-		t.guaranteed = !mayBeLost(m, t.matched) && t.queue.capacity.policy(match.settings) != DropWhenFull
+		mayLose := t.Observer || mayBeLost(m, t.matched)
+		t.guaranteed = !mayLose && t.queue.capacity.policy(match.settings) != DropWhenFull
 		if match.settings == nil {
 			t.queue.mu.Unlock()
 		}
@@ -88,7 +89,7 @@ func (needs *publishRequest) addPublish(
 	stored := m.Retain && len(m.Body) > 0 && addr.entry != nil
 	for i := range match.targets {
 		t := &match.targets[i]
-		if t.queue.absence.active.Load() {
+		if !t.mayRefuse() {
 			continue
 		}
 		if t.queue.entry != nil && !mayBeLost(m, t.matched) {

@@ -46,7 +46,7 @@ func (ts *tables) matchTopic(addr *addressState, m *Message) *topicMatch {
 				binding.queue.losses.denied(binding.Guard, &addr.Destination, ts.syntax)
 			case m != nil && binding.NoLocal != "" && binding.NoLocal == m.Origin:
 			case m != nil && !binding.Selector.Matches(m):
-				match.filtered = match.filtered || !binding.matchesAll()
+				match.filtered = match.filtered || !binding.monitors()
 			case len(match.sets) > 1 && binding.queue.bindings.count() > 1:
 				match.overlapping = append(match.overlapping, binding)
 			default:
@@ -81,11 +81,14 @@ func (match *topicMatch) free() {
 	matchPool.Put(match)
 }
 
-// keeps reports whether any subscription would keep a QoS 1 message. A subscription to all topics (see matchesAll) does
-// not count, because it must not decide whether a bare name is a queue or a topic.
+// mayRefuse reports whether the subscription has a say in whether the publisher is refused.
+func (t *target) mayRefuse() bool { return !t.Observer && !t.queue.absence.active.Load() }
+
+// keeps reports whether any subscription would keep a QoS 1 message. One that only monitors does not count, because it
+// must not decide whether a bare name is a queue or a topic.
 func (match *topicMatch) keeps() bool {
 	return slices.ContainsFunc(match.targets, func(t target) bool {
-		if len(t.matched) == 1 && t.matchesAll() {
+		if len(t.matched) == 1 && t.monitors() {
 			return false
 		}
 		t.queue.mu.Lock()
@@ -94,8 +97,8 @@ func (match *topicMatch) keeps() bool {
 	})
 }
 
-// matchesAll reports whether the binding's filter is a single wildcard, as used to monitor all topics.
-func (b *Binding) matchesAll() bool { return b.Pattern && len(b.Filter) == 1 }
+// monitors reports whether the binding is an observer's, or its filter is the single wildcard that matches all topics.
+func (b *Binding) monitors() bool { return b.Observer || b.Pattern && len(b.Filter) == 1 }
 
 // fanOut offers a message to every target. A full subscription that is not guaranteed loses the message
 // without affecting the others. If no subscription takes the message and the memory budget was a cause, fanOut returns
@@ -105,11 +108,11 @@ func (match *topicMatch) fanOut(res *resources, m *Message, body *sharedBody, ho
 	var short []*queue
 	kept := m.Retain || isEvent(m, res.syntax) // a subscription that misses an event gets a notice instead
 	defer match.flush()
-	var absent []*target
+	var last []*target
 	for i := range match.targets {
 		t := &match.targets[i]
-		if t.queue.absence.active.Load() { // it has no say in whether the publisher is refused
-			absent = append(absent, t)
+		if !t.mayRefuse() {
+			last = append(last, t)
 			continue
 		}
 		switch err := t.offer(m, match, body, how); {
@@ -128,7 +131,7 @@ func (match *topicMatch) fanOut(res *resources, m *Message, body *sharedBody, ho
 	for _, q := range short {
 		q.countDrop(drops.MemoryLimit, m)
 	}
-	for _, t := range absent {
+	for _, t := range last {
 		if err := t.offer(m, match, body, how); err != nil {
 			t.queue.countDrop(dropReason(err), m)
 		}

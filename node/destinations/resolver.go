@@ -168,6 +168,8 @@ type Request struct {
 	User      *User
 	// Owner alone may consume from or recreate a new temporary address. Empty: anyone with its name may consume.
 	Owner string
+	// Observe creates no missing topic for a subscriber, because the topic would change what its bare name means.
+	Observe bool
 }
 
 // Effect says what Resolve did with a destination.
@@ -210,9 +212,9 @@ func (r *Resolver) Resolve(request Request) (Resolution, error) {
 		return res, refuse(address.UnsupportedName, "named-subscription")
 	case res.Host != "":
 		res.Effect = Forward
-	case res.Pattern,
+	case res.Pattern, request.Observe,
 		reserved(res.Name, rules.syntax) && !r.broker.Has(address.Destination{Routing: res.Routing, Name: res.Name}):
-		res.Effect = Pattern // waiting for a reserved name creates nothing
+		res.Effect = Pattern // observing, or waiting for a reserved name, creates nothing
 	default:
 		return r.find(rules, t, &request, res)
 	}

@@ -68,6 +68,9 @@ func (r *request) renew(cons *consumer) (*consumer, error) {
 func (r *request) startConsumer(
 	c *client, from destinations.Resolution, to address.Address,
 ) (cons *consumer, err error) {
+	if r.Observe && (r.Durable != "" || isShared(from)) {
+		return nil, errors.New("observe needs a plain subscription to a topic")
+	}
 	if from.Temporary && from.Effect == destinations.Made {
 		if err := r.own(c, from.Destination); err != nil {
 			return nil, err
@@ -79,6 +82,7 @@ func (r *request) startConsumer(
 	}
 	guard := r.service.Resolver.Guard(c.login, destinations.Consume, from)
 	binding := guard.Binding(2, selector)
+	binding.Observer = r.Observe
 	lane, inLane := c.lanes.next()
 	cons = &consumer{
 		service: r.service, client: c, to: r.To, lane: lane, at: from.Destination.String(), epoch: newEpoch(),
@@ -152,10 +156,15 @@ func (r *request) chooseSender(cons *consumer, from destinations.Resolution, opt
 	}
 }
 
+// isShared reports whether consumers of a destination compete for its messages.
+func isShared(from destinations.Resolution) bool {
+	return from.Routing == address.Anycast || from.Queue != ""
+}
+
 // open finds the consumer's queue, or creates its subscription.
 func (cons *consumer) open(from destinations.Resolution, durable string, binding broker.Binding) (err error) {
 	s := cons.service
-	cons.shared = from.Routing == address.Anycast || from.Queue != ""
+	cons.shared = isShared(from)
 	if from.Host != "" && !cons.shared && durable != "" {
 		return broker.LocalOnly("durable")
 	}

@@ -367,5 +367,6 @@ func (r *request) release() {
 func (r *request) resolve(name string, use destinations.Use) (destinations.Resolution, error) {
 	return r.service.Resolver.Resolve(destinations.Request{
 		Transport: destinations.Native, Name: name, Use: use, User: r.login.User(), Owner: r.runtime.ID(),
+		Observe: r.Observe && use == destinations.Consume,
 	})
 }

@@ -9,7 +9,7 @@ const drawDelay = 100;
 const columns: Column[] = [["Number", "short"], ["Received", "short"], ["Topic"], ["User"], ["Value", "code"]];
 const timeOfDay = new Intl.DateTimeFormat(undefined, { timeStyle: "medium" });
 
-/** The newest messages of a topic or pattern, from a plain subscription. */
+/** The newest messages of a topic or pattern, from a subscription that publishers do not notice. */
 export class Tail {
   readonly #table = new Table(byId("messages"), columns);
   #following = new AbortController();
@@ -26,9 +26,10 @@ export class Tail {
     try {
       checkPlain(topic);
       const runtime = await this.#connect(token, signal);
-      await runtime.topic(topic).subscribe((message) => {
+      const add = (message: Delivered): void => {
         if (!signal.aborted) this.#add(message);
-      });
+      };
+      await runtime.topic(topic).subscribe(add, { observe: true });
       signal.throwIfAborted();
       const following = `Following ${topic}, newest first.`;
       setText(byId("tail-state"), following);

@@ -13,6 +13,7 @@ import (
 	"github.com/hyroute/hyroute/host/internal/feed"
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/internal/feedwire"
+	"github.com/hyroute/hyroute/internal/observer"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -142,7 +143,7 @@ func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options
 		request := &message.DestinationRequest{
 			Do: "consume", At: at.String(), To: c.endpoint.Address(), Life: c.client.port.Self().Run,
 			Durable: o.Durable, Credit: o.Credit, Priority: o.Priority, Concurrency: max(o.Concurrency, 1),
-			Passive: true, Receipts: c.receipts, Confirms: o.Durable != "",
+			Passive: true, Receipts: c.receipts, Confirms: o.Durable != "", Observe: observer.Wanted(c.ctx),
 		}
 		if c.feed != nil {
 			request.Socket = feed.Mode(c.client.port)

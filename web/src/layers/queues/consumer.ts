@@ -80,7 +80,7 @@ export class QueueConsumer {
     options: ConsumeOptions,
     slot?: Slot<SavedConsumer>,
   ) {
-    const { durable, priority } = options;
+    const { durable, priority, observe } = options;
     const selector = selectorOf(options);
     this.#port = port;
     this.#requests = requests;
@@ -111,6 +111,7 @@ export class QueueConsumer {
         concurrency,
         priority,
         selector,
+        observe,
         passive: true,
         receipts,
         socket: receipts ? port.feedMode?.() : undefined,

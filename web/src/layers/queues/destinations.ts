@@ -67,6 +67,8 @@ export interface ConsumeOptions {
   concurrency?: number;
   /** Receives only matching messages. JMS syntax: `region = 'eu' AND total > 100`. */
   selector?: string;
+  /** Asks for a subscription that the topic's publishers do not notice, for the console. @internal */
+  observe?: true;
 }
 
 /** Options of `BrowsableQueue.browse`. */
