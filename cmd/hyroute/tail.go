@@ -90,6 +90,7 @@ func (f *follower) run(ctx context.Context) error {
 	}
 	following, stop := context.WithCancelCause(ctx)
 	f.output.stop = stop
+	f.output.out = interruptibleWriter{ctx, f.output.command.OutOrStdout()}
 	var watching sync.WaitGroup
 	watching.Go(func() { stop(f.watch(following, r)) })
 	stop(f.follow(following, r))

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"sync"
 	"time"
 
@@ -14,6 +16,7 @@ import (
 // A tailOutput prints the lines of tail. It stops the command when --count is reached, or the output fails.
 type tailOutput struct {
 	command *cobra.Command
+	out     io.Writer
 	asJSON  bool
 	count   uint64
 	stop    context.CancelCauseFunc
@@ -64,8 +67,36 @@ func (o *tailOutput) write(line tailLine) error {
 	}
 	line.Time = line.Time.UTC().Truncate(time.Millisecond)
 	if o.asJSON {
-		return printJSONLines(o.command.OutOrStdout(), []tailLine{line})
+		return printJSONLines(o.out, []tailLine{line})
 	}
-	_, err := fmt.Fprintln(o.command.OutOrStdout(), line.text())
+	_, err := fmt.Fprintln(o.out, line.text())
 	return err
+}
+
+// An interruptibleWriter stops waiting when its context ends, so that a pager which reads nothing cannot keep the
+// command from exiting.
+type interruptibleWriter struct {
+	ctx context.Context
+	to  io.Writer
+}
+
+func (w interruptibleWriter) Write(text []byte) (int, error) {
+	if err := w.ctx.Err(); err != nil {
+		return 0, err
+	}
+	text = bytes.Clone(text) // the write may outlast this call
+	written := make(chan error, 1)
+	go func() {
+		_, err := w.to.Write(text)
+		written <- err
+	}()
+	select {
+	case err := <-written:
+		if err != nil {
+			return 0, err
+		}
+		return len(text), nil
+	case <-w.ctx.Done():
+		return 0, w.ctx.Err()
+	}
 }

@@ -85,6 +85,22 @@ func TestTailCreatesNoTopic(t *testing.T) {
 	}
 }
 
+func TestTailWithBlockedOutputCanBeInterrupted(t *testing.T) {
+	node, _ := serve(t)
+	ctx, interrupt := context.WithCancel(t.Context())
+	pager, out := io.Pipe()
+	defer pager.Close()
+	code := make(chan int)
+	args := []string{"tail", "--json", "--room=a", "--node", node}
+	go func() { code <- run(ctx, args, strings.NewReader(""), out, io.Discard) }()
+	_, err := pager.Read(make([]byte, 1)) // and nothing more
+	check(t, err)
+	interrupt()
+	if got := <-code; got != 0 {
+		t.Error(got)
+	}
+}
+
 func TestTailTakesNothingFromQueues(t *testing.T) {
 	node, _ := serve(t)
 	for _, name := range []string{

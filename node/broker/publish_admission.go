@@ -34,8 +34,7 @@ func (match *topicMatch) markGuaranteed(m *Message) {
 		if match.settings == nil {
 			t.queue.mu.Lock()
 		}
-		mayLose := t.Observer || mayBeLost(m, t.matched)
-		t.guaranteed = !mayLose && t.queue.capacity.policy(match.settings) != DropWhenFull
+		t.guaranteed = !mayBeLost(m, t.matched) && t.queue.capacity.policy(match.settings) != DropWhenFull
 		if match.settings == nil {
 			t.queue.mu.Unlock()
 		}
@@ -89,7 +88,7 @@ func (needs *publishRequest) addPublish(
 	stored := m.Retain && len(m.Body) > 0 && addr.entry != nil
 	for i := range match.targets {
 		t := &match.targets[i]
-		if !t.mayRefuse() {
+		if t.queue.absence.active.Load() {
 			continue
 		}
 		if t.queue.entry != nil && !mayBeLost(m, t.matched) {
