@@ -166,8 +166,7 @@ type ID struct {
 type Binding struct {
 	Filter  string // a name or a pattern, in canonical form
 	Pattern bool
-	// Observer marks a binding that never causes a publisher's refusal, and does not keep its topic from being
-	// Abandoned or deleted. A durable broker does not store the mark.
+	// Observer marks a binding that does not keep its topic from being Abandoned or deleted. It is not stored.
 	Observer bool
 
 	QoS     uint8  // the maximum QoS of deliveries; at 0 nothing is kept while there is no consumer

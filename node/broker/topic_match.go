@@ -81,9 +81,6 @@ func (match *topicMatch) free() {
 	matchPool.Put(match)
 }
 
-// mayRefuse reports whether the subscription has a say in whether the publisher is refused.
-func (t *target) mayRefuse() bool { return !t.Observer && !t.queue.absence.active.Load() }
-
 // keeps reports whether any subscription would keep a QoS 1 message. One that only monitors does not count, because it
 // must not decide whether a bare name is a queue or a topic.
 func (match *topicMatch) keeps() bool {
@@ -108,11 +105,11 @@ func (match *topicMatch) fanOut(res *resources, m *Message, body *sharedBody, ho
 	var short []*queue
 	kept := m.Retain || isEvent(m, res.syntax) // a subscription that misses an event gets a notice instead
 	defer match.flush()
-	var last []*target
+	var absent []*target
 	for i := range match.targets {
 		t := &match.targets[i]
-		if !t.mayRefuse() {
-			last = append(last, t)
+		if t.queue.absence.active.Load() { // it has no say in whether the publisher is refused
+			absent = append(absent, t)
 			continue
 		}
 		switch err := t.offer(m, match, body, how); {
@@ -131,7 +128,7 @@ func (match *topicMatch) fanOut(res *resources, m *Message, body *sharedBody, ho
 	for _, q := range short {
 		q.countDrop(drops.MemoryLimit, m)
 	}
-	for _, t := range last {
+	for _, t := range absent {
 		if err := t.offer(m, match, body, how); err != nil {
 			t.queue.countDrop(dropReason(err), m)
 		}

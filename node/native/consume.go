@@ -88,6 +88,7 @@ func (r *request) startConsumer(
 		service: r.service, client: c, to: r.To, lane: lane, at: from.Destination.String(), epoch: newEpoch(),
 		window: min(cmp.Or(max(r.Credit, 0), defaultWindow), maxWindow), guard: guard,
 		address: to, passive: r.Passive, ofTopic: from.Routing == address.Multicast, lease: newLease(),
+		observes: r.Observe,
 	}
 	cons.transit = transit{budget: r.service.Budget, ofTopic: cons.ofTopic, inLane: inLane}
 	if cons.release, err = r.login.Subscribe(c.subscriptions()); err != nil {
@@ -107,6 +108,9 @@ func (r *request) startConsumer(
 	if err != nil {
 		cons.release()
 		return nil, err
+	}
+	if cons.observes {
+		broker.SetAbsent(cons.queue, true)
 	}
 	if r.Pull != nil {
 		cons.session.pull.silence = r.service.afterSilence(r.runtime, pullTimeout, func() { cons.Ended(nil) })

@@ -35,6 +35,9 @@ type consumer struct {
 	parked  *parking
 	transit transit
 
+	// An observer's subscription is always a cache, like a parked one, so that it holds up nobody.
+	observes bool
+
 	// One of these is set.
 	session *sessionSender
 	feed    *feedSender

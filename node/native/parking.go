@@ -65,7 +65,7 @@ func (cons *consumer) unpark(login *auth.Login) (intact bool, err error) {
 		return false, err
 	}
 	cons.release = release
-	exists := broker.SetAbsent(cons.queue, false)
+	exists := broker.SetAbsent(cons.queue, cons.observes)
 	if !exists || login.User().ID() != cons.parked.user {
 		c.drop(cons)
 		return false, nil

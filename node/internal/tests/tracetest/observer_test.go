@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,8 +18,8 @@ import (
 	"github.com/hyroute/hyroute/node/server"
 )
 
-// playSenders plays a generated story, and returns each send's outcome and the queues' backlogs. The observers in it
-// never finish a message, and are left out unless observed is true.
+// playSenders plays a generated story, and returns each send's outcome, and at last what the queues and subscribers
+// have got. The observers in it never finish a message, and are left out unless observed is true.
 func playSenders(t *testing.T, seed uint64, observed bool) (outcomes []string, seen int) {
 	const loopback = "127.0.0.1:0"
 	random := rand.New(rand.NewPCG(seed, 0))
@@ -26,16 +27,25 @@ func playSenders(t *testing.T, seed uint64, observed bool) (outcomes []string, s
 	setting := destinations.Setting{
 		Match: "#", MaxMessages: 3, WhenFull: pick("refuse", "refuse", "drop"), BothTypes: pick("allow", "refuse"),
 	}
-	node := bubble.Start(t, server.Config{
-		Settings: &destinations.Config{Settings: []destinations.Setting{setting}}, STOMP: loopback,
-	})
+	config := &destinations.Config{Settings: []destinations.Setting{setting}}
+	config.Auth.JWT = &destinations.JWT{Secret: secret}
+	config.Limits.PerUser.Storage = 64 << 10
+	node := bubble.Start(t, server.Config{Settings: config, STOMP: loopback})
+	browse := destinations.Right{Pattern: "#", Browse: true}
+	reader := host.Options{Token: token("reader", allRights, browse)} // the observers share its quota
+	login := testclient.Login{Node: node, Dial: node.Network.Dial, Token: token("sender", allRights)}
 	ctx := t.Context()
-	watcher, subscriber := node.Connect(host.Options{}), node.Connect(host.Options{})
+	watcher, subscriber := node.Connect(reader), node.Connect(reader)
 	arrivals, released := make(chan struct{}, 1000), make(chan struct{})
 	defer close(released)
 	stall := func(*host.Delivered) error {
 		arrivals <- struct{}{}
 		<-released
+		return nil
+	}
+	var received atomic.Int32
+	count := func(*host.Delivered) error {
+		received.Add(1)
 		return nil
 	}
 	for range 60 {
@@ -47,11 +57,14 @@ func playSenders(t *testing.T, seed uint64, observed bool) (outcomes []string, s
 				must(watcher.Topic(pattern).Subscribe(observer.With(ctx), stall))
 			}
 		case draw < 4:
-			_, err := subscriber.Topic(name).Subscribe(ctx, func(*host.Delivered) error { return nil })
+			_, err := subscriber.Topic(name).Subscribe(ctx, count)
 			outcomes = append(outcomes, fmt.Sprint("subscribe ", name, ": ", err))
 		default:
-			m := testclient.Message{To: pick("", "", "/topic/", "/topic/", "/queue/") + name, Indirect: random.IntN(4) == 0}
-			sender := testclient.Connect(testclient.STOMP, testclient.Login{Node: node, Dial: node.Network.Dial})
+			m := testclient.Message{
+				To:   pick("", "", "/topic/", "/topic/", "/queue/") + name,
+				Body: strings.Repeat("x", random.IntN(20_000)), Indirect: random.IntN(4) == 0,
+			}
+			sender := testclient.Connect(testclient.STOMP, login)
 			outcomes = append(outcomes, fmt.Sprint("send ", m.To, ": ", sender.Send(m)))
 			sender.Drop()
 		}
@@ -65,7 +78,7 @@ func playSenders(t *testing.T, seed uint64, observed bool) (outcomes []string, s
 			waiting[state.At] = state.Waiting
 		}
 	}
-	return append(outcomes, fmt.Sprint(waiting)), len(arrivals)
+	return append(outcomes, fmt.Sprint(waiting, received.Load())), len(arrivals)
 }
 
 func TestObserversChangeNothingForSenders(t *testing.T) {
