@@ -2,13 +2,16 @@ package destinations
 
 import "github.com/hyroute/hyroute/runtime/address"
 
-// A refusalFunc learns that a user lacks a permission. It must not block, nor reveal a temporary destination's name.
-type refusalFunc = func(u *User, use Use, to address.Destination)
+// A refusalObserver learns that a user lacks a permission. It must not block, nor reveal a temporary destination's
+// name. It is not a function, which would make Resolver incomparable.
+type refusalObserver interface {
+	Refused(u *User, use Use, to address.Destination)
+}
 
-func report(refused refusalFunc, u *User, use Use, to address.Destination) {
-	if refused == nil {
+func report(o refusalObserver, u *User, use Use, to address.Destination) {
+	if o == nil {
 		return
 	}
 	to.Parameters = ""
-	refused(u, use, to)
+	o.Refused(u, use, to)
 }

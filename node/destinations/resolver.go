@@ -14,7 +14,7 @@ import (
 // Resolver resolves names to destinations and checks permissions. Its methods are safe for concurrent use.
 type Resolver struct {
 	// Refusals learns of the refusals of Resolve and Guard.Check. It may be nil, and must be set before those are called.
-	Refusals refusalFunc
+	Refusals refusalObserver
 
 	broker   broker.Broker
 	rules    atomic.Pointer[rules]

@@ -186,6 +186,6 @@ func (o *observer) ClaimIgnored(c auth.Client, cause error) {
 // resolverRefusals passes a resolver's refusals to the authenticator's observer.
 type resolverRefusals struct{ auth *auth.Authenticator }
 
-func (r resolverRefusals) report(u *destinations.User, use destinations.Use, to address.Destination) {
+func (r resolverRefusals) Refused(u *destinations.User, use destinations.Use, to address.Destination) {
 	auth.ReportRefusal(r.auth, auth.Client{User: u.ID()}, to.String(), string(use))
 }

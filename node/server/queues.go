@@ -65,7 +65,7 @@ func newQueues(domain string, settings *settings, shared Services) (_ *queues, e
 	q.services.Broker = q.broker
 	q.firstWebhooks = settings.webhooks
 	q.services.Resolver, err = destinations.New(domain, settings.Config, q.broker)
-	q.services.Resolver.Refusals = resolverRefusals{shared.Auth}.report
+	q.services.Resolver.Refusals = resolverRefusals{shared.Auth}
 	q.logs = roomlog.New(roomlog.Options{
 		Retention: q.services.Resolver.RoomLog, Budget: shared.Budget, Broker: q.broker,
 	})
