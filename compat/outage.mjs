@@ -47,11 +47,11 @@ for (const [root, values] of got) {
 const news = (await open(roots.at(-1), url)).topic("news");
 offline = true;
 for (const socket of sockets) socket.destroy();
-for (const number of numbers) {
-  await news.publish(number);
-  await sleep(1000);
-}
-offline = false;
+// A timer ends the outage, so that slow publishing does not make it longer than the promised time.
+setTimeout(() => {
+  offline = false;
+}, numbers.length * 1000);
+for (const number of numbers) await Promise.all([news.publish(number), sleep(1000)]);
 await Promise.all(complete);
 for (const [root, values] of got) assert.deepEqual(values, numbers, root);
 process.exit(0);
