@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hyroute/hyroute/host/internal/queues"
+	"github.com/hyroute/hyroute/internal/observer"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -27,7 +28,10 @@ func (d destination) consume(
 		return nil, err
 	}
 	handle := func(head *message.DestinationDelivery, body []byte) error { return handler(newDelivered(head, body)) }
-	c, err := d.runtime.layers.queues.Consume(ctx, d.name, handle, queues.Options(o))
+	c, err := d.runtime.layers.queues.Consume(ctx, d.name, handle, queues.Options{
+		Durable: o.Durable, Credit: o.Credit, Priority: o.Priority, Concurrency: o.Concurrency, Selector: o.Selector,
+		Observe: observer.Wanted(ctx),
+	})
 	if err != nil {
 		return nil, publicError(err)
 	}

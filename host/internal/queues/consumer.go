@@ -13,7 +13,6 @@ import (
 	"github.com/hyroute/hyroute/host/internal/feed"
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/internal/feedwire"
-	"github.com/hyroute/hyroute/internal/observer"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -25,13 +24,14 @@ const (
 	defaultCredit = 64
 )
 
-// Options has the fields of host.ConsumeOptions.
+// Options has the fields of host.ConsumeOptions, and Observe.
 type Options struct {
 	Durable     string
 	Credit      int
 	Priority    int
 	Concurrency int
 	Selector    string
+	Observe     bool // see message.DestinationRequest
 }
 
 // A Handler processes a delivery. If it returns an error, the message is returned to the node.
@@ -143,7 +143,7 @@ func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options
 		request := &message.DestinationRequest{
 			Do: "consume", At: at.String(), To: c.endpoint.Address(), Life: c.client.port.Self().Run,
 			Durable: o.Durable, Credit: o.Credit, Priority: o.Priority, Concurrency: max(o.Concurrency, 1),
-			Passive: true, Receipts: c.receipts, Confirms: o.Durable != "", Observe: observer.Wanted(c.ctx),
+			Passive: true, Receipts: c.receipts, Confirms: o.Durable != "", Observe: o.Observe,
 		}
 		if c.feed != nil {
 			request.Socket = feed.Mode(c.client.port)

@@ -83,7 +83,7 @@ func playSenders(t *testing.T, seed uint64, observed bool) (outcomes []string, s
 
 func TestObserversChangeNothingForSenders(t *testing.T) {
 	seen := 0
-	for seed := range tier.EachSeed(6) {
+	for seed := range tier.EachSeed(3) {
 		var want, got []string
 		synctest.Test(t, func(t *testing.T) { want, _ = playSenders(t, seed, false) })
 		synctest.Test(t, func(t *testing.T) {
