@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed/steps"
 )
@@ -13,6 +14,9 @@ const (
 	maxWorkRatio   = 1.3
 	measuredRounds = 9
 	workAttempts   = 4
+	// In virtual time the rounds keep an exact beat, so that a periodic task, or the clean-up after one feature, would
+	// fall into every round of another. This pause lets the clean-up end, and is out of step with the periods.
+	settleTime = shortWait + 370*time.Millisecond
 )
 
 // work is what one round of a feature costs the nodes and the clients together. Steps show searches, and allocated
@@ -40,6 +44,9 @@ func (w *world) measure(pick func([]int64) int64) []work {
 	bytes := make([][]int64, len(w.features))
 	for range measuredRounds {
 		for i, f := range w.features {
+			if w.wazero { // without the core's steps, a round counts so few that other work can exceed the ratio
+				time.Sleep(settleTime)
+			}
 			before := workSoFar()
 			w.round(f)
 			after := workSoFar()
