@@ -1,6 +1,7 @@
 package workers
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -22,9 +23,9 @@ func (d *Dialer) startRedialling() {
 	d.stop = stop
 	d.tasks.Go(func() { d.followStore(ctx) })
 	d.tasks.Go(func() {
-		unserved := map[string]time.Time{}
+		var unserved unservedNames
 		for sleep.For(ctx, redialInterval) == nil {
-			unserved = d.redial(unserved)
+			unserved.expire(d.redial(), d.listeners)
 		}
 	})
 }
@@ -59,28 +60,36 @@ func (d *Dialer) relist() {
 	}
 }
 
-// redial connects the listening objects that are this node's to dial, and that no node has. It returns since when each
-// name has matched no configured worker, and takes its previous result. Such a name is forgotten like an unreachable
-// object, and not at once, because the configuration may be wrong or another node's may be newer.
-func (d *Dialer) redial(unserved map[string]time.Time) map[string]time.Time {
-	stillUnserved := map[string]time.Time{}
+// redial connects the listening objects that are this node's to dial, and that no node has. It returns the names that
+// match no configured worker.
+func (d *Dialer) redial() (unserved []string) {
 	for _, name := range d.listeners.list() {
 		d.mu.RLock()
 		p := d.pools[d.workers.Find(name)]
 		d.mu.RUnlock()
-		since, known := unserved[name]
-		switch {
-		case p != nil:
-			if !p.has(name) && p.node.Dials(name) {
-				p.redial(name)
-			}
-		case !known:
-			stillUnserved[name] = time.Now()
-		case time.Since(since) <= listenerRetryFor:
-			stillUnserved[name] = since
-		default:
-			d.listeners.set(name, false)
+		if p == nil {
+			unserved = append(unserved, name)
+		} else if !p.has(name) && p.node.Dials(name) {
+			p.redial(name)
 		}
 	}
-	return stillUnserved
+	return unserved
+}
+
+// unservedNames holds since when each listed name has matched no configured worker. Such a name is forgotten like an
+// unreachable object, and not at once, because the configuration may be wrong or another node's may be newer.
+type unservedNames struct{ since map[string]time.Time }
+
+// expire takes all names that are unserved now, and removes from the list those that have been so for too long.
+func (u *unservedNames) expire(names []string, list *listeners) {
+	before := u.since
+	u.since = map[string]time.Time{}
+	for _, name := range names {
+		since := cmp.Or(before[name], time.Now())
+		if time.Since(since) > listenerRetryFor {
+			list.set(name, false)
+		} else {
+			u.since[name] = since
+		}
+	}
 }

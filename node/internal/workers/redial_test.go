@@ -83,9 +83,9 @@ func TestANameWithoutAWorkerIsForgottenAfterAWeek(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := New("localhost", slog.New(slog.DiscardHandler))
 		d.listeners.set("retired-1", true)
-		var unserved map[string]time.Time
+		var unserved unservedNames
 		for day := range 9 {
-			unserved = d.redial(unserved)
+			unserved.expire(d.redial(), d.listeners)
 			if listed := len(d.listeners.list()) == 1; listed != (day <= 7) {
 				t.Errorf("day %d: listed is %t", day, listed)
 			}
