@@ -28,10 +28,7 @@ func (d destination) consume(
 		return nil, err
 	}
 	handle := func(head *message.DestinationDelivery, body []byte) error { return handler(newDelivered(head, body)) }
-	c, err := d.runtime.layers.queues.Consume(ctx, d.name, handle, queues.Options{
-		Durable: o.Durable, Credit: o.Credit, Priority: o.Priority, Concurrency: o.Concurrency, Selector: o.Selector,
-		Observe: observer.Wanted(ctx),
-	})
+	c, err := d.runtime.layers.queues.Consume(ctx, d.name, handle, queues.Options(o), observer.Wanted(ctx))
 	if err != nil {
 		return nil, publicError(err)
 	}

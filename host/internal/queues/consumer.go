@@ -24,14 +24,13 @@ const (
 	defaultCredit = 64
 )
 
-// Options has the fields of host.ConsumeOptions, and Observe.
+// Options has the fields of host.ConsumeOptions.
 type Options struct {
 	Durable     string
 	Credit      int
 	Priority    int
 	Concurrency int
 	Selector    string
-	Observe     bool // see message.DestinationRequest
 }
 
 // A Handler processes a delivery. If it returns an error, the message is returned to the node.
@@ -49,6 +48,7 @@ type Consumer struct {
 	handler  Handler
 	durable  string
 	shared   bool // the node may give its messages to another consumer
+	observe  bool
 	receipts bool // see message.DestinationRequest
 	lease    *lease
 	revision uint64 // of the last answer; guarded by the lease's lock
@@ -65,8 +65,11 @@ type Consumer struct {
 	running  map[uint64]bool // deliveries being handled; guarded by Client.work
 }
 
-// Consume creates a consumer on the node, and starts to handle its messages.
-func (cl *Client) Consume(ctx context.Context, at address.Destination, handler Handler, o Options) (*Consumer, error) {
+// Consume creates a consumer on the node, and starts to handle its messages. For observe, see
+// message.DestinationRequest.
+func (cl *Client) Consume(
+	ctx context.Context, at address.Destination, handler Handler, o Options, observe bool,
+) (*Consumer, error) {
 	if o.Credit == 0 && o.Concurrency > defaultCredit {
 		o.Credit = o.Concurrency
 	}
@@ -80,7 +83,7 @@ func (cl *Client) Consume(ctx context.Context, at address.Destination, handler H
 		return nil, err
 	}
 	c := &Consumer{
-		client: cl, handler: handler, durable: o.Durable, running: map[uint64]bool{},
+		client: cl, handler: handler, durable: o.Durable, observe: observe, running: map[uint64]bool{},
 		shared: at.Routing != address.Multicast || at.Queue != "" || o.Durable != "",
 	}
 	c.receipts = !c.shared && o.Concurrency <= 1
@@ -143,7 +146,7 @@ func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options
 		request := &message.DestinationRequest{
 			Do: "consume", At: at.String(), To: c.endpoint.Address(), Life: c.client.port.Self().Run,
 			Durable: o.Durable, Credit: o.Credit, Priority: o.Priority, Concurrency: max(o.Concurrency, 1),
-			Passive: true, Receipts: c.receipts, Confirms: o.Durable != "", Observe: o.Observe,
+			Passive: true, Receipts: c.receipts, Confirms: o.Durable != "", Observe: c.observe,
 		}
 		if c.feed != nil {
 			request.Socket = feed.Mode(c.client.port)
