@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"encoding/json"
 	"io"
@@ -99,6 +100,31 @@ func TestTailWithBlockedOutputCanBeInterrupted(t *testing.T) {
 	if got := <-code; got != 0 {
 		t.Error(got)
 	}
+}
+
+func TestStalledTailHoldsUpNoPublisherAndReportsItsLoss(t *testing.T) {
+	settings := "limits: {memory: 16MiB}\naddressSettings: [{match: '#', whenFull: refuse}]\n"
+	node, _ := serve(t, "--no-web", "--config", tempFile(t, "node.yaml", settings))
+	ctx, interrupt := context.WithTimeout(t.Context(), timeouts.Long)
+	defer interrupt()
+	pager, out := io.Pipe()
+	go func() {
+		run(ctx, []string{"tail", "--json", "news", "--node", node}, strings.NewReader(""), out, io.Discard)
+		out.Close()
+	}()
+	lines := bufio.NewReader(pager)
+	_, err := lines.ReadString('\n') // "following"
+	check(t, err)
+
+	messages := strings.Repeat(strings.Repeat("x", 100_000)+"\n", 250)
+	expectExit(t, 0, "Published 250 messages", messages, "publish", "news", "--node", node)
+	for line := ""; !strings.Contains(line, `"missed"`); {
+		line, err = lines.ReadString('\n')
+		check(t, err)
+	}
+	interrupt()
+	_, err = io.Copy(io.Discard, lines)
+	check(t, err)
 }
 
 func TestTailTakesNothingFromQueues(t *testing.T) {
