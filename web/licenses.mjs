@@ -71,8 +71,11 @@ function requireLicense({ library, top }) {
 
 /**
  * @typedef {{ Path: string, Version: string, Dir: string, Main?: boolean }} GoModule
- * @typedef {{ Dir: string, GoFiles: string[], Module?: GoModule }} GoPackage
+ * @typedef {{ Dir: string, GoFiles: string[], SFiles?: string[], Module?: GoModule }} GoPackage
  */
+
+/** @type {(linked: GoPackage) => { folder: string, files: string[] }} A package's Go and assembly files. */
+const filesOf = ({ Dir, GoFiles, SFiles = [] }) => ({ folder: Dir, files: [...GoFiles, ...SFiles] });
 
 /** @type {(args: string[], cwd: string, env?: Record<string, string | undefined>) => string} */
 const go = (args, cwd, env) => execFileSync("go", args, { cwd, env: { ...process.env, ...env }, encoding: "utf8" });
@@ -81,7 +84,7 @@ const go = (args, cwd, env) => execFileSync("go", args, { cwd, env: { ...process
 function standardSources(packages, cwd) {
   const { GOROOT, GOVERSION } = JSON.parse(go(["env", "-json", "GOROOT", "GOVERSION"], cwd));
   const library = `Go ${GOVERSION}`;
-  const sources = packages.map(({ Dir, GoFiles }) => ({ library, top: GOROOT, folder: Dir, files: GoFiles }));
+  const sources = packages.map((linked) => ({ library, top: GOROOT, ...filesOf(linked) }));
   if (hasLicense(GOROOT)) return sources;
   // Some distributions move Go's licence out of GOROOT. The Go project's modules have the same one.
   const { Dir } = JSON.parse(go(["mod", "download", "-json", "golang.org/x/sys"], root));
@@ -96,16 +99,16 @@ function standardSources(packages, cwd) {
  */
 export function goNotices(program, platform, cwd = root) {
   const [GOOS, GOARCH] = platform.split("/");
-  const args = ["list", "-deps", "-tags=release", "-buildvcs=false", "-json=Dir,GoFiles,Module", program];
+  const args = ["list", "-deps", "-tags=release", "-buildvcs=false", "-json=Dir,GoFiles,SFiles,Module", program];
   const objects = go(args, cwd, { GOOS, GOARCH, CGO_ENABLED: "0" }).split(/^(?=\{)/m);
   /** @type {GoPackage[]} */
   const packages = objects.map((text) => JSON.parse(text));
   const standard = packages.filter(({ Module }) => !Module);
-  const sources = packages.flatMap(({ Dir, GoFiles, Module }) =>
-    Module && !Module.Main
-      ? { library: `${Module.Path} ${Module.Version}`, top: Module.Dir, folder: Dir, files: GoFiles }
-      : [],
-  );
+  const sources = packages.flatMap((linked) => {
+    const { Module } = linked;
+    if (!Module || Module.Main) return [];
+    return { library: `${Module.Path} ${Module.Version}`, top: Module.Dir, ...filesOf(linked) };
+  });
   sources.forEach(requireLicense);
   return formatNotices([...standardSources(standard, cwd), ...sources]);
 }

@@ -43,6 +43,7 @@ const program = {
 test("a Go program has the notices of Go and of its linked packages", (t) => {
   const notices = goNotices(".", "linux/amd64", folderWith(t, program));
   assert.match(notices, goLicense);
+  assert.match(notices, /Vita Nuova/, "the notice in the runtime's assembly is missing");
   const texts = notices.match(/(?<=^==== example.org\/a v1.0.0: .* ====\n\n).*/gm);
   const comments = ["/* Copyright (c) Other Project */", "// Copyright 2021 Example Project"];
   assert.deepEqual(texts, ["licence", "in a folder", "notice", "patents", "nested", ...comments]);
