@@ -140,7 +140,7 @@ clean: ## remove build output
 
 ## Checks
 
-check: $(STATICCHECK) $(ACTIONLINT) $(PYTHON_TOOLS)/mypy size ## run formatters, linters, type checks and size budgets
+check: check-tools size ## run formatters, linters, type checks and size budgets
 	@unformatted=$$(gofmt -l $$(find . \( -name node_modules -o -path ./bin \) -prune -o -name '*.go' -print)); \
 	  if [ -n "$$unformatted" ]; then echo "not formatted:" $$unformatted; exit 1; fi
 	cd web && npm run --silent check
@@ -154,6 +154,11 @@ check: $(STATICCHECK) $(ACTIONLINT) $(PYTHON_TOOLS)/mypy size ## run formatters,
 	GOOS=wasip1 GOARCH=wasm $(STATICCHECK) ./wasm/...
 	cd bench && go vet ./... && ../$(STATICCHECK) ./...
 	cd interop && go vet ./... && ../$(STATICCHECK) ./...
+
+# All that the checks download.
+check-tools: $(STATICCHECK) $(ACTIONLINT) $(PYTHON_TOOLS)/mypy
+	go -C bench list -deps -test ./... >/dev/null
+	go -C interop list -deps -test ./... >/dev/null
 
 size: web/dist/.built
 	@node wasm/size/size.mjs
