@@ -2,10 +2,10 @@ package endurance_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"runtime"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed/steps"
 )
@@ -14,9 +14,6 @@ const (
 	maxWorkRatio   = 1.3
 	measuredRounds = 9
 	workAttempts   = 4
-	// In virtual time the rounds keep an exact beat, so that a periodic task, or the clean-up after one feature, would
-	// fall into every round of another. This pause lets the clean-up end, and is out of step with the periods.
-	settleTime = shortWait + 370*time.Millisecond
 )
 
 // work is what one round of a feature costs the nodes and the clients together. Steps show searches, and allocated
@@ -42,13 +39,12 @@ func median(values []int64) int64 { return slices.Sorted(slices.Values(values))[
 func (w *world) measure(pick func([]int64) int64) []work {
 	taken := make([][]int64, len(w.features))
 	bytes := make([][]int64, len(w.features))
+	// In a fixed order, a periodic task or the clean-up after one feature could fall into every round of another.
+	order := rand.New(rand.NewPCG(uint64(w.names.Load()), 0))
 	for range measuredRounds {
-		for i, f := range w.features {
-			if w.wazero { // without the core's steps, a round counts so few that other work can exceed the ratio
-				time.Sleep(settleTime)
-			}
+		for _, i := range order.Perm(len(w.features)) {
 			before := workSoFar()
-			w.round(f)
+			w.round(w.features[i])
 			after := workSoFar()
 			taken[i] = append(taken[i], after.steps-before.steps)
 			bytes[i] = append(bytes[i], after.bytes-before.bytes)
@@ -67,13 +63,8 @@ func (w *world) checkWork(t *testing.T, young []work) {
 		t.Fatal("this build counts no steps; choose a site with -run TestGo/NAME")
 	}
 	old := w.measure(median)
-	// On a busy machine a round takes longer, and so more periodic tasks fall into it.
-	pick := slices.Min[[]int64]
-	if w.virtual() {
-		pick = median
-	}
 	for attempt := 1; attempt < workAttempts && !slices.EqualFunc(old, young, work.isNear); attempt++ {
-		for i, again := range w.measure(pick) {
+		for i, again := range w.measure(slices.Min) {
 			old[i] = work{min(old[i].steps, again.steps), min(old[i].bytes, again.bytes)}
 		}
 	}
