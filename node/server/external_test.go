@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -48,6 +49,21 @@ func TestSingleLeafServerGetsOneReplica(t *testing.T) {
 	}
 	n.enqueue("a")
 	n.expectQueued("a")
+}
+
+func TestTheRerouterKnowsEveryStream(t *testing.T) {
+	const workers = `workers: [{names: [counter-*], url: "http://127.0.0.1:1", secret: a secret of at least 32 characters}]`
+	n := start(t, littleMemory+"\n"+workers, onNATS(runNATS(t, "jetstream { store_dir: DIR }")))
+	n.fillAndOffload()
+	want := slices.Sorted(slices.Values(streamNames(n.storage.journal)))
+	eventually(t, fmt.Sprint("NATS has exactly ", want), func() bool {
+		var got []string
+		for name := range n.storage.journal.JetStream.StreamNames(t.Context()).Name() {
+			got = append(got, name)
+		}
+		slices.Sort(got)
+		return slices.Equal(got, want)
+	})
 }
 
 func (n *testNode) register(name string) *host.Runtime {

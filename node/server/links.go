@@ -162,12 +162,23 @@ func (s *storage) newRerouter() *reroute.Rerouter {
 	if s.journal.NATS.ConnectedClusterName() == "" {
 		return nil
 	}
-	journal := s.journal.Name("journal")
-	registry := s.relay.BucketStream("registry")
-	owner := s.tunnel.BucketStream("owner")
 	return &reroute.Rerouter{
-		Conns:   map[*natsconn.Conn]string{s.journal: journal, s.relay: registry, s.tunnel: owner},
-		Streams: []string{journal, registry, owner, s.journal.Name("logs")},
+		Conns: map[*natsconn.Conn][]string{
+			s.journal: {s.journal.Name("journal"), s.journal.BucketStream("journal_position")},
+			s.relay:   {s.relay.BucketStream("registry")},
+			s.tunnel:  {s.tunnel.BucketStream("owner")},
+		},
+		Streams: streamNames(s.journal),
 		Timeout: s.config.clusterTimeout(),
 	}
+}
+
+// streamNames returns every stream that a node may have in JetStream. If one were missing here, a connection could stay
+// for ever at a server that does not reach that stream's leader.
+func streamNames(conn *natsconn.Conn) []string {
+	names := []string{conn.Name("journal"), conn.Name("logs")}
+	for _, bucket := range []string{"journal_position", "journal_reserve", "node", "objects", "owner", "registry"} {
+		names = append(names, conn.BucketStream(bucket))
+	}
+	return names
 }

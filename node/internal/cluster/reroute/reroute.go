@@ -13,9 +13,9 @@ const maxPause = 8 // the longest pause between two surveys, in timeouts
 
 // A Rerouter moves the connections of one node, and the leaders of its streams, between external NATS servers.
 type Rerouter struct {
-	// Conns maps each connection to the stream that it needs most.
-	Conns   map[*natsconn.Conn]string
-	Streams []string      // all streams of the node
+	// Conns maps each connection to the streams without which it cannot work. They exist once the cluster serves.
+	Conns   map[*natsconn.Conn][]string
+	Streams []string      // all streams that the node may have
 	Timeout time.Duration // of the cluster
 
 	suspected atomic.Bool
@@ -44,14 +44,16 @@ func (r *Rerouter) Run(ctx context.Context) {
 	}
 }
 
-// streamsAreHealthy reports whether each connection hears its stream's leader, and that leader its followers.
+// streamsAreHealthy reports whether each connection hears its streams' leaders, and those their followers.
 func (r *Rerouter) streamsAreHealthy(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout/4)
 	defer cancel()
-	for conn, stream := range r.Conns {
-		info := conn.AskLeaders(ctx, []string{stream})[stream]
-		if info == nil || lostFollower(info.Cluster) {
-			return false
+	for conn, streams := range r.Conns {
+		answers := conn.AskLeaders(ctx, streams)
+		for _, stream := range streams {
+			if info := answers[stream]; info == nil || lostFollower(info.Cluster) {
+				return false
+			}
 		}
 	}
 	return true

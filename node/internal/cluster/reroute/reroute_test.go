@@ -132,7 +132,7 @@ func TestConnectionMovesToAServerThatHearsTheOwner(t *testing.T) {
 	defer group.Wait()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*timeouts.Long)
 	defer cancel()
-	r := &Rerouter{Conns: map[*natsconn.Conn]string{node: "stream"}, Timeout: time.Second}
+	r := &Rerouter{Conns: map[*natsconn.Conn][]string{node: {"stream"}}, Timeout: time.Second}
 	group.Go(func() { r.Run(ctx) })
 	group.Go(func() {
 		for sleep.For(ctx, 20*time.Millisecond) == nil {
