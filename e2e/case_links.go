@@ -20,6 +20,7 @@ const (
 	maxRecovery = 15 * time.Second
 	// cutTime leaves room for two elections in NATS.
 	cutTime       = 20 * time.Second
+	freezeTime    = 5 * time.Second // longer than the owner's lease
 	natsServer    = "bin/nats-server"
 	fourthRelease = "0.4.0" // the last that knows nothing of broken links
 )
@@ -31,6 +32,8 @@ type linkCut struct {
 	drops [][2]int
 	old   []int // the machines that run fourthRelease
 	flaps int   // times that the link returns and fails again
+	// takeover freezes the queue owner while the links are cut, so that another node must open the journal.
+	takeover bool
 }
 
 func bothWays(a, b int) [][2]int { return [][2]int{{a, b}, {b, a}} }
@@ -55,8 +58,10 @@ func init() {
 	add("pinned-0-1", linkCut{config: pinned, drops: bothWays(0, 1)})
 	add("pinned-1-2", linkCut{config: pinned, drops: bothWays(1, 2)})
 	external.Size, pinned.Size = 5, 5
-	add("five-external", linkCut{config: external, drops: slices.Concat(bothWays(0, 1), bothWays(2, 3))})
-	add("five-pinned", linkCut{config: pinned, drops: slices.Concat(bothWays(0, 1), bothWays(2, 3))})
+	twoLinks := slices.Concat(bothWays(0, 1), bothWays(2, 3))
+	add("five-external", linkCut{config: external, drops: twoLinks})
+	add("five-takeover", linkCut{config: external, drops: twoLinks, takeover: true})
+	add("five-pinned", linkCut{config: pinned, drops: twoLinks})
 	for i, old := range [][]int{{1}, {2}, {1, 2}} {
 		name := []string{"mixed-old-end", "mixed-old-middle", "mixed-two-old"}[i]
 		add(name, linkCut{old: old, drops: bothWays(0, 1)})
@@ -167,6 +172,11 @@ func (c linkCut) survive(ctx context.Context, t *trial, all cluster.Machines, cl
 	if !t.settings.short {
 		if err := c.observe(ctx, all); err != nil {
 			return err
+		}
+		if c.takeover {
+			if err := all[0].FreezeNode(ctx, freezeTime); err != nil {
+				return err
+			}
 		}
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, maxRecovery) // by now it is too late anyway
