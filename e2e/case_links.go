@@ -18,6 +18,8 @@ import (
 
 const (
 	maxRecovery = 15 * time.Second
+	// maxTakeover is longer, because a takeover needs NATS's metadata leader, which a broken link deposes repeatedly.
+	maxTakeover = time.Minute
 	// cutTime leaves room for two elections in NATS.
 	cutTime       = 20 * time.Second
 	freezeTime    = 5 * time.Second // longer than the owner's lease
@@ -34,6 +36,14 @@ type linkCut struct {
 	flaps int   // times that the link returns and fails again
 	// takeover freezes the queue owner while the links are cut, so that another node must open the journal.
 	takeover bool
+}
+
+// maxPause returns how long a flow may stand still.
+func (c linkCut) maxPause() time.Duration {
+	if c.takeover {
+		return maxTakeover
+	}
+	return maxRecovery
 }
 
 func bothWays(a, b int) [][2]int { return [][2]int{{a, b}, {b, a}} }
@@ -119,7 +129,7 @@ func (c linkCut) run(ctx context.Context, t *trial) error {
 		return errors.Join(err, rooms.Faults())
 	}
 	if !t.settings.short {
-		err = errors.Join(judgeRecovery(t, clients.Log), rejoin(ctx, t, machines, clients))
+		err = errors.Join(judgeRecovery(t, clients.Log, c.maxPause()), rejoin(ctx, t, machines, clients))
 	}
 	appended, lost := rooms.Finish(ctx)
 	t.seen["appended"] = appended
@@ -179,7 +189,7 @@ func (c linkCut) survive(ctx context.Context, t *trial, all cluster.Machines, cl
 			}
 		}
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, maxRecovery) // by now it is too late anyway
+		ctx, cancel = context.WithTimeout(ctx, c.maxPause()) // by now it is too late anyway
 		defer cancel()
 	}
 	in, err := all.AwaitService(ctx, "a majority in service that reach each other", func(in cluster.Machines) bool {
@@ -236,12 +246,12 @@ func (c linkCut) observe(ctx context.Context, all cluster.Machines) error {
 	return err
 }
 
-func judgeRecovery(t *trial, log *cluster.Log) (err error) {
+func judgeRecovery(t *trial, log *cluster.Log, limit time.Duration) (err error) {
 	gaps := map[string]int64{}
 	for kind, gap := range log.Gaps() {
 		gaps[kind] = gap.Milliseconds()
-		if gap >= maxRecovery {
-			err = errors.Join(err, fmt.Errorf("%s paused for %v; the limit is %v", kind, gap, maxRecovery))
+		if gap >= limit {
+			err = errors.Join(err, fmt.Errorf("%s paused for %v; the limit is %v", kind, gap, limit))
 		}
 	}
 	t.seen["recoveryMs"] = gaps
