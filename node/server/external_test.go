@@ -52,8 +52,10 @@ func TestSingleLeafServerGetsOneReplica(t *testing.T) {
 }
 
 func TestTheRerouterKnowsEveryStream(t *testing.T) {
-	const workers = `workers: [{names: [counter-*], url: "http://127.0.0.1:1", secret: a secret of at least 32 characters}]`
-	n := start(t, littleMemory+"\n"+workers, onNATS(runNATS(t, "jetstream { store_dir: DIR }")))
+	const workers = `
+workers:
+  - {names: [counter-*], url: "http://127.0.0.1:1", secret: a secret of at least 32 characters}`
+	n := start(t, littleMemory+workers, onNATS(runNATS(t, "jetstream { store_dir: DIR }")))
 	n.fillAndOffload()
 	want := slices.Sorted(slices.Values(streamNames(n.storage.journal)))
 	eventually(t, fmt.Sprint("NATS has exactly ", want), func() bool {
