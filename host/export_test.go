@@ -38,3 +38,12 @@ func StartMemoryNode(t *testing.T) func(*testing.T, Options) *Runtime {
 func Recheck(r *Runtime) {
 	r.inbox.put(task(func(*loop) { r.layers.port.changed(layer.Recheck) }))
 }
+
+// ReplaceSocket has a runtime reconnect without an outage, as it does when a probe after a network change fails.
+func ReplaceSocket(r *Runtime) {
+	r.inbox.put(task(func(l *loop) {
+		for _, n := range l.transports.nodes {
+			n.stub.Connect()
+		}
+	}))
+}
