@@ -55,6 +55,7 @@ func (e *Endpoint) Ready(ctx context.Context) error {
 // linkState is the state of the connection to one node.
 type linkState struct {
 	open    bool   // the node has accepted the runtime
+	dropped bool   // this runtime gave the connection up
 	err     error  // why the last attempt or connection ended
 	refusal *Error // set if waiting is unlikely to help
 }
@@ -87,7 +88,7 @@ func (r *Runtime) setLink(domain string, state linkState) {
 	was := r.links.get(domain).open
 	r.links.set(domain, state)
 	wasOpening := false // the node may have served requests on a connection that never opened
-	if domain == r.domain && (state.open || state.err != nil) {
+	if domain == r.domain && (state.open || state.dropped || state.err != nil) {
 		wasOpening = r.layers.port.opening.Swap(false)
 	}
 	switch {
@@ -96,6 +97,15 @@ func (r *Runtime) setLink(domain string, state linkState) {
 		r.layers.port.changed(layer.Up)
 	default:
 		r.layers.port.changed(layer.Down)
+	}
+}
+
+// dropLink records the end of a socket that this runtime has closed or replaced, because its stub reports neither. A
+// connection that had already ended keeps its error.
+func (r *Runtime) dropLink(domain string) {
+	opening := domain == r.domain && r.layers.port.opening.Load()
+	if opening || r.links.get(domain).open {
+		r.setLink(domain, linkState{dropped: true})
 	}
 }
 

@@ -2,47 +2,73 @@ package host_test
 
 import (
 	"context"
+	"fmt"
 	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
 	"github.com/hyroute/hyroute/node/server"
 )
 
-// The node parks a subscription and ends a consumer if the next socket is over 5 s late.
-func TestConsumersGoOnAfterASocketIsReplacedSlowly(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx := t.Context()
-		node := bubble.Start(t, server.Config{})
-		var dials atomic.Int32
-		dial := func(ctx context.Context, network, address string) (net.Conn, error) {
-			if dials.Add(1) == 2 {
-				time.Sleep(7 * time.Second)
-			}
-			return node.Network.Dial(ctx, network, address)
-		}
-		sender, receiver := node.Connect(host.Options{}), node.Connect(host.Options{Dial: dial})
-		var received atomic.Int32
-		count := func(*host.Delivered) error {
-			received.Add(1)
-			return nil
-		}
-		_, err := receiver.Topic("news").Subscribe(ctx, count)
-		host.Check(t, err)
-		_, err = receiver.Queue("jobs").Consume(ctx, count)
-		host.Check(t, err)
+const answerDelay = 100 * time.Millisecond
 
-		host.ReplaceSocket(receiver)
-		time.Sleep(10 * time.Second)
+// The socket is replaced before its login is answered, around that answer, or long after. The node parks a subscription
+// and ends a consumer if the next socket is over 5 s late.
+func TestConsumersGoOnAfterASocketIsReplaced(t *testing.T) {
+	for _, age := range []time.Duration{answerDelay / 2, answerDelay, 3 * answerDelay / 2, time.Second} {
+		for _, dialTime := range []time.Duration{0, 7 * time.Second} {
+			t.Run(fmt.Sprintf("age %v, dial %v", age, dialTime), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { consumeAcrossReplacement(t, age, dialTime) })
+			})
+		}
+	}
+}
+
+func consumeAcrossReplacement(t *testing.T, age, dialTime time.Duration) {
+	ctx := t.Context()
+	node := bubble.Start(t, server.Config{})
+	sender := node.Connect(host.Options{})
+	router := node.StartRouter()
+	router.Down.SetShape(testbed.Shape{Rate: 10_000_000, Delay: answerDelay, Buffer: 1_000_000})
+	var dials atomic.Int32
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		attempt := dials.Add(1)
+		if attempt == 2 {
+			time.Sleep(dialTime)
+		}
+		return node.Network.Dial(ctx, network, address)
+	}
+	receiver, err := host.Connect(ctx, router.URL, host.Options{NoDirect: true, Dial: dial})
+	host.Check(t, err)
+	defer receiver.Close()
+	time.AfterFunc(age, func() { host.ReplaceSocket(receiver) })
+
+	var received atomic.Int32
+	count := func(*host.Delivered) error {
+		received.Add(1)
+		return nil
+	}
+	var subscribeErr, consumeErr error
+	var requests sync.WaitGroup // both follow the login in its flight
+	requests.Go(func() { _, subscribeErr = receiver.Topic("news").Subscribe(ctx, count) })
+	requests.Go(func() { _, consumeErr = receiver.Queue("jobs").Consume(ctx, count) })
+	requests.Wait()
+	host.Check(t, subscribeErr)
+	host.Check(t, consumeErr)
+
+	const rounds = 30
+	for range rounds {
 		host.Check(t, sender.Topic("news").Publish(ctx, "a"))
 		host.Check(t, sender.Queue("jobs").Send(ctx, "b"))
-		time.Sleep(time.Second)
-		if received.Load() != 2 || dials.Load() != 2 {
-			t.Errorf("%d messages after %d dials, want 2 of each", received.Load(), dials.Load())
-		}
-	})
+		time.Sleep(2 * time.Second)
+	}
+	if received.Load() != 2*rounds || dials.Load() != 2 {
+		t.Errorf("%d messages after %d dials, want %d after 2", received.Load(), dials.Load(), 2*rounds)
+	}
 }

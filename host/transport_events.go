@@ -192,9 +192,10 @@ func (t *transports) changed(number uint64, c stubs.Changed) {
 		}
 		switch c.Status {
 		case stubs.InProgress:
-			if t.loop.runtime.links.get(n.domain).open { // a stub does not report the end of a socket that it replaces
-				t.loop.runtime.setLink(n.domain, linkState{})
+			if n.attempted {
+				t.loop.runtime.dropLink(n.domain)
 			}
+			n.attempted = true
 		case stubs.Live:
 			t.permits.nodeConnected(n.domain)
 			t.loop.runtime.setLink(n.domain, linkState{open: c.Resumed})

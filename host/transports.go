@@ -107,9 +107,10 @@ func (t *transports) explain(e *engine.Explained, explanation *Explanation) {
 
 // nodeStub is the connection to the node of one domain.
 type nodeStub struct {
-	stub     *stubs.Node
-	domain   string
-	runtimes map[uint64]string // runtime URLs by incoming handle
+	stub      *stubs.Node
+	domain    string
+	runtimes  map[uint64]string // runtime URLs by incoming handle
+	attempted bool              // the first connection attempt has begun, so a further one replaces a socket
 }
 
 // peerStub is a direct connection to a peer, or an attempt to make one.
@@ -263,7 +264,7 @@ func (t *transports) deployNode(e *engine.DeployNodeStub) {
 		config.Sink = withoutUsers(e.Domain, config.Sink)
 	}
 	n := stubs.NewNode(config, first)
-	t.nodes[e.Stub] = &nodeStub{n, e.Domain, map[uint64]string{}}
+	t.nodes[e.Stub] = &nodeStub{stub: n, domain: e.Domain, runtimes: map[uint64]string{}}
 	t.loop.runtime.nodes.set(e.Domain, n)
 	n.Connect()
 }
@@ -276,9 +277,7 @@ func (t *transports) closeStub(number uint64) {
 	}
 	if n := t.nodes[number]; n != nil {
 		t.loop.runtime.nodes.remove(n.domain, n.stub)
-		if t.loop.runtime.links.get(n.domain).open {
-			t.loop.runtime.setLink(n.domain, linkState{})
-		}
+		t.loop.runtime.dropLink(n.domain)
 		delete(t.nodes, number)
 		t.permits.nodeLost(n.domain)
 	}
