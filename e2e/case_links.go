@@ -22,7 +22,6 @@ const (
 	maxTakeover = time.Minute
 	// cutTime leaves room for two elections in NATS.
 	cutTime       = 20 * time.Second
-	freezeTime    = 5 * time.Second // longer than the owner's lease
 	natsServer    = "bin/nats-server"
 	fourthRelease = "0.4.0" // the last that knows nothing of broken links
 )
@@ -184,7 +183,7 @@ func (c linkCut) survive(ctx context.Context, t *trial, all cluster.Machines, cl
 			return err
 		}
 		if c.takeover {
-			if err := all[0].FreezeNode(ctx, freezeTime); err != nil {
+			if err := all.ForceTakeover(ctx); err != nil {
 				return err
 			}
 		}

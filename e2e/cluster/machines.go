@@ -151,16 +151,6 @@ func (m *Machine) Signal(signal syscall.Signal) (err error) {
 	return err
 }
 
-// FreezeNode stops the node for a time, while an external NATS server runs on.
-func (m *Machine) FreezeNode(ctx context.Context, duration time.Duration) error {
-	node := m.programs[len(m.programs)-1]
-	if err := node.Signal(syscall.SIGSTOP); err != nil {
-		return err
-	}
-	err := sleep.For(ctx, duration)
-	return errors.Join(err, node.Signal(syscall.SIGCONT))
-}
-
 // Kill ends the programs at once.
 func (m *Machine) Kill() error {
 	err := m.Signal(syscall.SIGKILL)
