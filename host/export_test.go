@@ -39,7 +39,7 @@ func Recheck(r *Runtime) {
 	r.inbox.put(task(func(*loop) { r.layers.port.changed(layer.Recheck) }))
 }
 
-// ReplaceSocket has a runtime reconnect without an outage, as it does when a probe after a network change fails.
+// ReplaceSocket has a runtime reconnect without an outage, as it does when the core asks for a new socket.
 func ReplaceSocket(r *Runtime) {
 	r.inbox.put(task(func(l *loop) {
 		for _, n := range l.transports.nodes {

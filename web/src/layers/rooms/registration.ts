@@ -82,7 +82,8 @@ export class Registration {
   #stopped = false;
   // Withdraws a join that followed the login, and would otherwise follow a later one.
   #firstJoin: AbortController | undefined;
-  #loggedIn: boolean;
+  // The first join is on a socket that has yet to come up, and needs no check when that one does.
+  #followsLogin: boolean;
   #syncPending = false;
   // Counts the syncs and the changes that call for one.
   #doubts = 0;
@@ -106,8 +107,8 @@ export class Registration {
     this.#roster = roster;
     this.#settings = settings;
     this.#hooks = hooks;
-    this.#loggedIn = !port.node().opening;
-    this.#firstJoin = this.#loggedIn ? undefined : new AbortController();
+    this.#followsLogin = port.node().opening ?? false;
+    this.#firstJoin = this.#followsLogin ? new AbortController() : undefined;
     if (settings.saved) this.#restore(settings.saved);
     else void this.#join();
   }
@@ -144,9 +145,10 @@ export class Registration {
   /** Follows the connection. Without notices `reset` counts too, because a service can move while that stays up. */
   notice(change: Change): void {
     if (change === "reset" && this.#port.node().notifies) return;
-    // The first join is on the connection that comes up first.
-    if (change === "up" && !this.#loggedIn && this.epoch === 0) this.#loggedIn = true;
-    else if (change === "up" || change === "reset" || change === "recheck") this.#checkService();
+    const carriedJoin = this.#followsLogin && this.epoch === 0;
+    if (change === "up" || change === "down") this.#followsLogin = false;
+    if (change === "up" && carriedJoin) return;
+    if (change === "up" || change === "reset" || change === "recheck") this.#checkService();
     else if (change === "down" && this.#admission) this.#wentDown();
     if (change === "down" && !this.#watchingLogin) void this.#watchLogin();
   }
