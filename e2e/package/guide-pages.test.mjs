@@ -22,6 +22,8 @@ const editorPackages = [
   "y-protocols@1.0.7",
   "yjs@13.6.33",
 ];
+// Yjs undoes edits together if they are less than this many milliseconds apart.
+const undoCaptureTime = 500;
 const lexicalMain = `
   import { StrictMode } from "react";
   import { createRoot } from "react-dom/client";
@@ -72,6 +74,7 @@ describe("the guides' pages", { ...long, timeout: 1_200_000 }, () => {
         await b.keyboard.press("Control+End");
         await b.keyboard.type(" second");
         await shows(a, editor, "second");
+        await a.waitForTimeout(undoCaptureTime);
         await a.keyboard.press("Control+Home");
         await a.keyboard.insertText("mistake");
         await shows(b, editor, "mistake");
@@ -85,7 +88,7 @@ describe("the guides' pages", { ...long, timeout: 1_200_000 }, () => {
         const name = { "codemirror.js": "notes", "lexical-main.jsx": "article", "tiptap.js": "report" }[entry];
         await run(project, [process.execPath, "--input-type=module", "-e", untilStored(name, "third")]);
         await Promise.all([a.close(), b.close()]);
-        await shows(await visit(t, url), editor, /second third/);
+        await shows(await visit(t, url), editor, /first.*second third/);
       });
     }
     assert.match(await run(project, [process.execPath, "tiptap-html.mjs", "report"]), /^<p>.*second third<\/p>$/);
