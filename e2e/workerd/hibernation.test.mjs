@@ -112,9 +112,12 @@ describe("a listening object", { concurrency: true }, () => {
     const site = await start(t);
     const partner = await Partner.start(site, "object-a");
     await rest(partner);
-    await partner.observe({ stopped: true });
+    const { wakes } = await partner.observe({ stopped: true });
     await partner.send("queue");
-    await poll(() => partner.leaves === 1 && listed(site) === "");
+    await poll(async () => (await partner.observe()).wakes > wakes);
+    await poll(() => partner.leaves > 0);
+    await poll(() => listed(site) === "");
+    assert.equal(partner.leaves, 1);
     const job = await new Promise((resolve) => partner.me.queue("object-a.jobs").consume(resolve));
     assert.equal(job.value, 1);
   });
