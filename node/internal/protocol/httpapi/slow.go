@@ -19,10 +19,10 @@ const (
 type slidingBody struct {
 	io.ReadCloser
 	writeTimeout time.Duration // the server's, which began with the request; 0 for none
-	unrenewed    int           // bytes since the last restart
 
-	mu      sync.Mutex               // a forwarded body may still be read when the handler returns
-	control *http.ResponseController // nil from then on
+	mu        sync.Mutex               // a forwarded body may still be read while the handler drains it or returns
+	control   *http.ResponseController // nil once the handler answers
+	unrenewed int                      // bytes since the last restart
 }
 
 // slideBodyTimeout lets a large body take as long as it keeps arriving. The handler must call end before it answers.
@@ -41,21 +41,22 @@ func slideBodyTimeout(w http.ResponseWriter, r *http.Request) (request *http.Req
 
 func (b *slidingBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	b.unrenewed += n
 	// After the end of the body, a read deadline would cancel the request.
-	if err == nil && b.unrenewed >= bodyStep {
-		b.unrenewed = 0
-		b.renew()
+	if err == nil {
+		b.count(n)
 	}
 	return n, err
 }
 
-func (b *slidingBody) renew() {
+// count adds n bytes that have arrived, and restarts the timeouts if they complete a step.
+func (b *slidingBody) count(n int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.control == nil {
+	b.unrenewed += n
+	if b.control == nil || b.unrenewed < bodyStep {
 		return
 	}
+	b.unrenewed = 0
 	// An embedder's ResponseWriter may have no deadlines.
 	_ = b.control.SetReadDeadline(time.Now().Add(BodyTimeout))
 	if b.writeTimeout > 0 {
