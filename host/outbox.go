@@ -45,7 +45,9 @@ func (o *outbox) withdraw(p *posted) {
 type postInput struct{ posted *posted }
 
 func (in postInput) apply(l *loop) {
-	switch p := in.posted; {
+	p := in.posted
+	p.watchSender(l.runtime.inbox)
+	switch {
 	case l.phase != running:
 		p.fail(&Error{Code: Closed, To: p.event.To.String()})
 	case l.guess.undecided(l.runtime, p.event.To) || l.guess.undecided(l.runtime, p.event.From):

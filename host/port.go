@@ -148,13 +148,8 @@ func (p *port) Send(m layer.Outgoing, done func(error)) {
 		return
 	}
 	out.content = append(out.content, m.Tail...)
-	stop := func() bool { return true }
-	if m.Until != nil {
-		stop = context.AfterFunc(m.Until, func() { p.runtime.inbox.put(abandoned{out}) })
-	}
 	out.event.Size = len(out.content)
-	out.watcher = &postWatcher{settled: func(err error) {
-		stop()
+	out.watcher = &postWatcher{until: m.Until, settled: func(err error) {
 		if err == nil && m.Took != nil {
 			m.Took(string(out.path))
 		}

@@ -231,12 +231,6 @@ type posted struct {
 	leftBytes    int              // the bytes of which left has been told
 }
 
-// postWatcher holds a callback for a message's outcome, so that no goroutine has to wait for it. The callback
-// must not block. It runs on the loop, or in the sender's goroutine if the message never reaches the loop.
-type postWatcher struct {
-	settled func(error)
-}
-
 // fail rejects a message that is not in the outbox.
 func (p *posted) fail(err error) {
 	p.settled = true
@@ -257,8 +251,11 @@ func (p *posted) notPosted(err error) *Sent {
 func (p *posted) finish() {
 	p.markStored()
 	p.sent.end()
-	if p.watcher != nil {
-		p.watcher.settled(p.sent.err)
+	if w := p.watcher; w != nil {
+		if w.stop != nil {
+			w.stop()
+		}
+		w.settled(p.sent.err)
 	}
 	if l := p.sent.runtime.loop; p.stall != nil {
 		l.stalls.settled(p)
