@@ -1,6 +1,10 @@
 package session
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/hyroute/hyroute/runtime/frame"
+)
 
 // An overloaded node has to answer each repeat, so they must become rarer while it is silent.
 func TestRepeatsOnASilentRelayBackOff(t *testing.T) {
@@ -42,6 +46,33 @@ func TestAPingIsReturnedOnlyOnARelayThatWasPrompt(t *testing.T) {
 		table := p.sides[0]
 		if got := table.peers[p.urls[1]].relays[0].mayHaveLostNotice(table); got != want {
 			t.Errorf("after a delay of %d ms: %v", delay, got)
+		}
+	}
+}
+
+// A peer that returns may acknowledge more than the sender has repeated so far. Those repeats then fill the limit, and
+// the PINGs of the outage are never answered.
+func TestASessionGoesOnWheneverAnOutageBegins(t *testing.T) {
+	for _, size := range []int{100, 40_000, 80_000, 150_000} {
+		for begin := uint64(0); begin <= 200; begin += 10 {
+			p := newPair(t)
+			p.post(0, 1, 1_000_000) // raises the limit
+			p.until(p.now + 5000)
+			p.post(0, 2, size)
+			p.until(p.now + begin)
+			p.dead[relayStub] = true
+			p.post(0, 3, 100)
+			p.until(p.now + 8000)
+
+			p.dead[relayStub] = false
+			p.sides[0].Advance(p.now)
+			p.sides[0].Notice(relayStub, 1, frame.NoticeNoRuntime)
+			p.run(0)
+			p.postOn("other", 1, 1, 100) // shows that the peer is back, and acknowledges nothing
+			p.until(p.now + 20_000)
+			if len(p.got[1]) != 3 {
+				t.Errorf("%d bytes, outage after %d ms: %d of 3 messages arrived", size, begin, len(p.got[1]))
+			}
 		}
 	}
 }

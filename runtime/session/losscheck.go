@@ -11,10 +11,12 @@ type lossCheck struct {
 }
 
 // checkForLoss sends a PING behind the unseen chunks on relay pt. It goes in this session, so that the answer has this
-// session's seen.
+// session's seen. It is also sent if the chunks wait behind repeats that fill the limit: only its answer makes room,
+// and an overdue session sends no other PING.
 func (tx *transmitter) checkForLoss(t *Table, pt *path) {
 	cur := tx.cursor(pt)
-	if cur.at <= tx.out.seen || !pt.open() {
+	needsAnswer := cur.at > tx.out.seen || pt.flight.stuck(t)
+	if !needsAnswer || !pt.open() {
 		return
 	}
 	if cur.check.through <= tx.out.seen {

@@ -71,14 +71,16 @@ func newPair(t *testing.T) *pair {
 	return p
 }
 
-func (p *pair) post(i int, msg uint64, size int) {
+func (p *pair) post(i int, msg uint64, size int) { p.postOn("", i, msg, size) }
+
+func (p *pair) postOn(lane string, i int, msg uint64, size int) {
 	s := p.sides[i]
 	s.Advance(p.now)
 	m := Message{
 		Msg: msg, From: address.MustParse("hyperty://d/x"), To: address.MustParse("hyperty://d/y"),
 		Size: size, Deadline: p.now + 30_000,
 	}
-	if why := s.Post(p.urls[1-i], Key{Set: Relay | Direct}, relayStub, m); why != "" {
+	if why := s.Post(p.urls[1-i], Key{Set: Relay | Direct, Lane: lane}, relayStub, m); why != "" {
 		p.t.Fatalf("post: %s", why)
 	}
 	p.run(i)
