@@ -1,6 +1,7 @@
 package session
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/hyroute/hyroute/runtime/frame"
@@ -73,6 +74,46 @@ func TestASessionGoesOnWheneverAnOutageBegins(t *testing.T) {
 			if len(p.got[1]) != 3 {
 				t.Errorf("%d bytes, outage after %d ms: %d of 3 messages arrived", size, begin, len(p.got[1]))
 			}
+		}
+	}
+}
+
+// The peer's first frame makes the sender start again, while the lost first flight still fills the limit.
+func TestASessionGoesOnAfterItsFirstFlightAndAnAnswerAreLost(t *testing.T) {
+	p := newPair(t)
+	p.dead[relayStub] = true
+	p.post(0, 1, 150_000)
+	p.until(p.now + 990)
+	p.dead[relayStub] = false // the timeout's PING passes, and its answer does not
+	p.until(p.now + 20)
+	p.dead[relayStub] = true
+	p.until(p.now + 1000)
+	p.dead[relayStub] = false
+	p.post(1, 1, 100)
+	p.until(p.now + 5000)
+	p.delivered(1)
+}
+
+// Each lane's timeout sends a PING. The path must remember them all, or it would ignore their answers.
+func TestManyLanesRecoverInOneTimeout(t *testing.T) {
+	const lanes = 200
+	for _, c := range []struct{ delay, spacing uint64 }{{40, 0}, {700, 40}} {
+		p := newPair(t)
+		p.delay[relayStub] = c.delay
+		for lane := range uint64(lanes) {
+			p.postOn(fmt.Sprint(lane), 0, 1+lane, 100)
+		}
+		p.until(p.now + 20_000)
+		p.dead[relayStub] = true
+		for lane := range uint64(lanes) {
+			p.postOn(fmt.Sprint(lane), 0, 1+lanes+lane, 100)
+			p.until(p.now + c.spacing)
+		}
+		p.until(p.now + 10_000)
+		p.dead[relayStub] = false
+		p.until(p.now + DefaultNumbers().MaxRTO)
+		if got := len(p.got[1]) - lanes; got != lanes {
+			t.Errorf("%+v: %d of %d messages arrived", c, got, lanes)
 		}
 	}
 }

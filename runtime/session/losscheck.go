@@ -11,11 +11,11 @@ type lossCheck struct {
 }
 
 // checkForLoss sends a PING behind the unseen chunks on relay pt. It goes in this session, so that the answer has this
-// session's seen. It is also sent if the chunks wait behind repeats that fill the limit: only its answer makes room,
-// and an overdue session sends no other PING.
+// session's seen. It is also sent if the chunks wait for room in the limit. Repeats or lost frames may fill that, and
+// then only the answer makes room. An overdue session sends no other PING.
 func (tx *transmitter) checkForLoss(t *Table, pt *path) {
 	cur := tx.cursor(pt)
-	needsAnswer := cur.at > tx.out.seen || pt.flight.stuck(t)
+	needsAnswer := cur.at > tx.out.seen || pt.flight.full(t)
 	if !needsAnswer || !pt.open() {
 		return
 	}

@@ -133,7 +133,7 @@ func (pt *path) timedByPing(t *Table, p ping) {
 
 // newPing records a PING on this path and returns its nonce. The caller sends the frame.
 func (pt *path) newPing(t *Table, large bool) (nonce uint32) {
-	if pt.relay != nil && len(pt.pings) >= fastPings+8 {
+	if pt.relay != nil && len(pt.pings) >= pt.maxRelayPings() {
 		pt.pings = pt.pings[1:]
 	}
 	if pt.allAnswered() && t.now > pt.leaseStart+t.numbers.Ping {
@@ -149,6 +149,10 @@ func (pt *path) newPing(t *Table, large bool) (nonce uint32) {
 	pt.unanswered++
 	return p.nonce
 }
+
+// maxRelayPings returns how many unanswered PINGs a relay remembers. Each session's timeout sends one, and the answer
+// to a forgotten PING would be ignored.
+func (pt *path) maxRelayPings() int { return fastPings + 8 + len(pt.peer.sessions) }
 
 // pingRelay sends a PING on a relay if one is due. PINGs measure the round trip while the relay is preferred and chunks
 // are unseen. If the peer has another relay, they also check this one's health, as on a data channel.
