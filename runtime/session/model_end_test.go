@@ -60,6 +60,7 @@ type modelReceipt struct {
 // modelLetter is a session frame on its way.
 type modelLetter struct {
 	stub    uint64
+	handle  uint64
 	head    []byte
 	pad     int
 	payload []modelSlice
@@ -194,7 +195,7 @@ func (e *modelEnd) run() {
 func (e *modelEnd) do(a Action) {
 	switch a := a.(type) {
 	case *Transmit:
-		l := modelLetter{stub: a.Stub, head: slices.Clone(a.Head), pad: a.Pad}
+		l := modelLetter{stub: a.Stub, handle: a.Handle, head: slices.Clone(a.Head), pad: a.Pad}
 		for _, p := range a.Parts {
 			m, ok := e.messages[p.Msg]
 			if !ok || m.settled || p.Offset+p.Length > m.size || p.Length <= 0 {

@@ -61,8 +61,9 @@ type timedLink struct {
 	stub            uint64
 	latency, jitter uint64
 	open            bool
-	pass            [2]bool // towards side i
-	drop            bool    // what does not pass is dropped, not kept
+	pass            [2]bool   // towards side i
+	drop            bool      // what does not pass is dropped, not kept
+	notice          [2]uint64 // the reason with which the node returns the frames for side i; 0: it forwards them
 	held            [2][]modelLetter
 	last            [2]uint64
 	loss            float64
@@ -143,6 +144,8 @@ func (m *timed) send(from *modelEnd, l modelLetter) {
 	m.frames[l.stub]++
 	to := 1 - from.side
 	switch {
+	case k.notice[to] != 0:
+		m.returnFrame(from, l, k.notice[to])
 	case k.passes != nil && !k.passes(to, len(l.head)+l.size()):
 	case !k.pass[to] && k.drop, k.loss > 0 && m.r.Float64() < k.loss:
 	case !k.pass[to]:
