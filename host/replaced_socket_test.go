@@ -48,6 +48,7 @@ func consumeAcrossReplacement(t *testing.T, age, dialTime time.Duration) {
 	host.Check(t, err)
 	defer receiver.Close()
 	time.AfterFunc(age, func() { host.ReplaceSocket(receiver) })
+	recovered := time.Now().Add(age + 10*time.Second)
 
 	var received atomic.Int32
 	count := func(*host.Delivered) error {
@@ -62,13 +63,17 @@ func consumeAcrossReplacement(t *testing.T, age, dialTime time.Duration) {
 	host.Check(t, subscribeErr)
 	host.Check(t, consumeErr)
 
-	const rounds = 30
-	for range rounds {
+	// From 11 s after the replacement, every message has arrived a second after it was sent.
+	for round := int32(1); round <= 60; round++ {
+		prompt := !time.Now().Before(recovered)
 		host.Check(t, sender.Topic("news").Publish(ctx, "a"))
 		host.Check(t, sender.Queue("jobs").Send(ctx, "b"))
-		time.Sleep(2 * time.Second)
+		time.Sleep(time.Second)
+		if prompt && received.Load() != 2*round {
+			t.Fatalf("%d of %d messages have arrived", received.Load(), 2*round)
+		}
 	}
-	if received.Load() != 2*rounds || dials.Load() != 2 {
-		t.Errorf("%d messages after %d dials, want %d after 2", received.Load(), dials.Load(), 2*rounds)
+	if dials.Load() != 2 {
+		t.Errorf("%d dials, want 2", dials.Load())
 	}
 }
