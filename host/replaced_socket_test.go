@@ -63,7 +63,7 @@ func consumeAcrossReplacement(t *testing.T, age, dialTime time.Duration) {
 	host.Check(t, subscribeErr)
 	host.Check(t, consumeErr)
 
-	// From 11 s after the replacement, every message has arrived a second after it was sent.
+	// A message that is sent 10 s or more after the replacement arrives within a second.
 	for round := int32(1); round <= 60; round++ {
 		prompt := !time.Now().Before(recovered)
 		host.Check(t, sender.Topic("news").Publish(ctx, "a"))

@@ -78,14 +78,14 @@ func TestASessionGoesOnWheneverAnOutageBegins(t *testing.T) {
 	}
 }
 
-// The peer's first frame makes the sender start again, while the lost first flight still fills the limit.
+// The peer's first frame rewinds the sender's cursor, while the lost first flight still fills the limit.
 func TestASessionGoesOnAfterItsFirstFlightAndAnAnswerAreLost(t *testing.T) {
 	p := newPair(t)
 	p.dead[relayStub] = true
 	p.post(0, 1, 150_000)
-	p.until(p.now + 990)
+	p.until(p.now + DefaultNumbers().MinRTO - 1)
 	p.dead[relayStub] = false // the timeout's PING passes, and its answer does not
-	p.until(p.now + 20)
+	p.until(p.now + p.delay[relayStub]/2)
 	p.dead[relayStub] = true
 	p.until(p.now + 1000)
 	p.dead[relayStub] = false

@@ -40,7 +40,7 @@ func TestModelSessionsResumeAfterOutages(t *testing.T) {
 			}
 			end := w.now
 			w.runUntil(end + longDeadline/2)
-			w.check(t)
+			w.check(t) // fails if a message is never settled
 			w.checkRecovery(t, end)
 		})
 	}
@@ -142,7 +142,7 @@ func (w *outageWorld) replaceSocket() {
 	w.arm(lost)
 }
 
-// checkRecovery requires that every message is delivered which need not expire. After the given time, that may take
+// checkRecovery requires that only short deadlines reject messages. After the given time, deliveries may take
 // one timeout and the round trips in which the path's limit grows again.
 func (w *outageWorld) checkRecovery(t *testing.T, end uint64) {
 	timeout := 2 * w.numbers().MinRTO // doubled once

@@ -150,9 +150,12 @@ func (pt *path) newPing(t *Table, large bool) (nonce uint32) {
 	return p.nonce
 }
 
-// maxRelayPings returns how many unanswered PINGs a relay remembers. Each session's timeout sends one, and the answer
-// to a forgotten PING would be ignored.
-func (pt *path) maxRelayPings() int { return fastPings + 8 + len(pt.peer.sessions) }
+// maxRelayPings returns how many unanswered PINGs a relay remembers. It covers one round of the sessions' timeouts,
+// each of which sends a PING, because the answer to a forgotten PING is ignored.
+func (pt *path) maxRelayPings() int {
+	const periodicPings = 8
+	return fastPings + periodicPings + len(pt.peer.sessions)
+}
 
 // pingRelay sends a PING on a relay if one is due. PINGs measure the round trip while the relay is preferred and chunks
 // are unseen. If the peer has another relay, they also check this one's health, as on a data channel.
@@ -253,8 +256,8 @@ func (pt *path) receivePong(t *Table, nonce uint32) (answered ping, known bool) 
 		if p.nonce != nonce {
 			continue
 		}
-		if pt.relay != nil && i > 0 {
-			if pt.pings[i-1].sentBytes >= pt.returned {
+		if pt.relay != nil {
+			if i > 0 && pt.pings[i-1].sentBytes >= pt.returned {
 				pt.recoverLoss(t)
 			}
 			pt.pings = pt.pings[i+1:]
