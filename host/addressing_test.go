@@ -102,6 +102,28 @@ func TestExplainWaitsForTheFirstConnection(t *testing.T) {
 	}
 }
 
+// If the question and the connection share a step, the core answers before it learns what the host already knows.
+func TestExplainAsksAgainIfTheConnectionOpensMeanwhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node, ctx := serveInBubble(t, withLogins), host.TestContext(t)
+		owner := node.Connect(host.Options{Token: token(t, "files", time.Hour), Name: "files"})
+		host.Check(t, owner.Ready(ctx))
+		slowToken := func(context.Context) (string, error) {
+			time.Sleep(time.Second)
+			return token(t, "ann", time.Hour), nil
+		}
+		options := host.Options{NoDirect: true, Dial: node.Network.Dial, TokenFunc: slowToken}
+		me, err := host.Connect(ctx, node.URL(), options)
+		host.Check(t, err)
+		defer me.Close()
+		go host.StallLoop(me, 2*time.Second)
+		synctest.Wait()
+		if x, err := me.Explain(ctx, filesAt); err != nil || x.Peer != owner.URL() {
+			t.Errorf("%+v, %v", x, err)
+		}
+	})
+}
+
 func TestCallsThatAPolicyBlocksSaySo(t *testing.T) {
 	page, err := os.ReadFile("../docs/policy.md")
 	host.Check(t, err)

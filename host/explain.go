@@ -54,7 +54,7 @@ func (r *Runtime) Explain(ctx context.Context, to string) (Explanation, error) {
 		q := explainQuery(r.own.at(), a, &explanation)
 		answered := q.answer
 		q.answer = func(l *loop, effect engine.Effect) bool {
-			connecting = awaitsNode(l, a, effect.(*engine.Explained))
+			connecting = awaitsNode(l, a, effect.(*engine.Explained), isClosed(changed))
 			return answered(l, effect)
 		}
 		if err := r.query(ctx, q); err != nil {
@@ -74,14 +74,15 @@ func (r *Runtime) Explain(ctx context.Context, to string) (Explanation, error) {
 }
 
 // awaitsNode reports whether an explanation lacks a route only because an attempt to connect is still in progress.
-func awaitsNode(l *loop, to address.Address, e *engine.Explained) bool {
+// linkChanged means that such an attempt may have ended since the question, which the core has then learnt too late.
+func awaitsNode(l *loop, to address.Address, e *engine.Explained, linkChanged bool) bool {
 	domain := l.guess.correct(to).Domain()
 	if l.guess.undecided(l.runtime, to) {
 		domain = l.runtime.domain
 	} else if e.Reason != string(NoMessageNode) {
 		return false
 	}
-	return l.runtime.links.get(domain) == linkState{}
+	return linkChanged || l.runtime.links.get(domain) == linkState{}
 }
 
 // explainQuery returns a query for a route. The query writes the core's answer to explanation, and adds what only the

@@ -2,6 +2,7 @@ package host
 
 import (
 	"testing"
+	"time"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -37,6 +38,11 @@ func StartMemoryNode(t *testing.T) func(*testing.T, Options) *Runtime {
 // Recheck acts as a notice of the node that its services may have lost state.
 func Recheck(r *Runtime) {
 	r.inbox.put(task(func(*loop) { r.layers.port.changed(layer.Recheck) }))
+}
+
+// StallLoop keeps a runtime's loop busy, so that the inputs which come meanwhile share one step.
+func StallLoop(r *Runtime, d time.Duration) {
+	r.inbox.put(task(func(*loop) { time.Sleep(d) }))
 }
 
 // ReplaceSocket has a runtime reconnect without an outage, as it does when the core asks for a new socket.
