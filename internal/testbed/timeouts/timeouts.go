@@ -29,6 +29,13 @@ func Scale(limit time.Duration) time.Duration {
 	return time.Duration(float64(limit) * factor)
 }
 
+// Concurrency returns how many of a test's real-time runs may share the process. It is below the usual number if the
+// factor was raised. The product's own timers are not scaled, so they would run out in a process that is starved.
+func Concurrency(usual int) int {
+	slowdown := max(factor/defaultFactor, 1)
+	return max(int(float64(usual)/slowdown), 1)
+}
+
 // factorFromEnvironment ends the process on a bad value, before any test can run with limits that nobody asked for.
 func factorFromEnvironment() float64 {
 	value, err := parseFactor(os.Getenv(variable))

@@ -31,6 +31,16 @@ func TestScaleMultipliesByTheFactor(t *testing.T) {
 	}
 }
 
+func TestOnlyARaisedFactorLowersTheConcurrency(t *testing.T) {
+	defer func(old float64) { factor = old }(factor)
+	for given, want := range map[float64]int{minFactor: 12, defaultFactor: 12, 6: 6, 10: 3, maxFactor: 1} {
+		factor = given
+		if got := Concurrency(12); got != want {
+			t.Errorf("factor %v: got %d, want %d", given, got, want)
+		}
+	}
+}
+
 func TestABadFactorStopsTheTests(t *testing.T) {
 	child := exec.Command(os.Args[0], "-test.run=^$")
 	child.Env = append(os.Environ(), variable+"=fast")

@@ -84,7 +84,7 @@ func playDirect(t *testing.T, count, sites int, setUp func() *site) {
 	t.Parallel()
 	var group sync.WaitGroup
 	var played atomic.Int32
-	tallies := make([]map[string]int, min(sites, count))
+	tallies := make([]map[string]int, min(timeouts.Concurrency(sites), count))
 	for i := range tallies {
 		s := setUp()
 		s.start()
