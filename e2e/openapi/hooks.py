@@ -1,16 +1,28 @@
 """Tells Schemathesis of the rules that JSON Schema cannot state."""
 
 import json
+import re
 from urllib.parse import parse_qs, urlsplit
 
 import schemathesis
 from schemathesis.core.failures import AcceptedNegativeData, Failure
 from schemathesis.openapi.checks import RejectedPositiveData, UseAfterFree
 
+MAX_WAIT_MS = 300_000
+SHORT_WAIT_MS = 300
+
+
+def shorten_wait(case: schemathesis.Case) -> None:
+    """Shortens a read's valid wait, because Schemathesis gives up on a call after 10 s. An invalid wait is kept."""
+    wait = str(case.query.get("wait"))
+    if re.fullmatch(r"[0-9]{1,6}", wait) and SHORT_WAIT_MS < int(wait) <= MAX_WAIT_MS:
+        case.query["wait"] = SHORT_WAIT_MS
+
 
 @schemathesis.hook
 def before_call(context: schemathesis.HookContext, case: schemathesis.Case, kwargs: dict) -> None:
     """Makes valid keys unique, or most calls would end at a used one. Keeps the run from logging itself out."""
+    shorten_wait(case)
     if case.path.endswith("/logout") and case.path_parameters.get("user") == "alice":
         case.path_parameters["user"] = "bob"
     key = case.headers.get("Idempotency-Key")
@@ -40,7 +52,7 @@ def combines_options_wrongly(case: schemathesis.Case, response: schemathesis.Res
     if ("writer" in sent) != ("number" in sent):
         return True
     if "last" in sent:
-        return "after" in sent or "limit" in sent
+        return "after" in sent or "limit" in sent or "wait" in sent
     return "before" in sent
 
 
