@@ -2,10 +2,12 @@ package node
 
 import (
 	"encoding/binary"
+	"errors"
 	"net"
 	"testing"
 
 	"github.com/hyroute/hyroute/internal/netwrite"
+	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/runtime/frame"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -26,6 +28,7 @@ func FuzzClient(f *testing.F) {
 	f.Add([]byte(record(0, `{"id":5,"type":"create","from":"`+me+`","to":"domain://msg-node.a.example/address-allocation","body":{"scheme":"comm","value":{"number":2}}}`)))
 	f.Add([]byte(record(0, `{"id":6,"type":"open","from":"`+me+`","to":"mn:/session","body":{"key":"a","signature":"b","nonce":"c"}}`)))
 	f.Add([]byte(record(0, `{"id":7,"type":"re-open","from":"`+me+`/t","to":"mn:/session"}`) + record(0, `{"id":8,"type":"close","from":"`+me+`","to":"mn:/session"}`)))
+	f.Add([]byte(record(1, string(pacing.AppendMark(nil, 48)))))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		n, err := New(Config{Domain: domain, AllowUnsigned: true, Clock: newTestClock()})
 		check(t, err)
@@ -64,7 +67,7 @@ func FuzzClient(f *testing.F) {
 			if kind == 1 {
 				_, err = message.Parse(payload)
 			} else {
-				_, err = frame.ReadEnvelope(payload)
+				err = readAsClient(payload)
 			}
 			if err != nil {
 				t.Errorf("the node says %q: %v", payload, err)
@@ -72,4 +75,20 @@ func FuzzClient(f *testing.F) {
 			records = rest
 		}
 	})
+}
+
+// readAsClient parses a binary message of the node. The transport reads MARK and ECHO, and the core reads the rest.
+func readAsClient(envelope []byte) error {
+	if pacing.IsMark(envelope) {
+		_, err := pacing.ReadMark(envelope)
+		return err
+	}
+	if len(envelope) > 0 && envelope[0] == pacing.EchoKind {
+		if len(envelope) != 1+pacing.PingSize {
+			return errors.New("malformed ECHO envelope")
+		}
+		return nil
+	}
+	_, err := frame.ReadEnvelope(envelope)
+	return err
 }
