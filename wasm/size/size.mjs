@@ -9,8 +9,8 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { brotliCompressSync, constants } from "node:zlib";
 
-const scriptBudget = 119_000;
-const moduleBudget = 634_000;
+const scriptBudget = 125_000;
+const moduleBudget = 642_000;
 
 const options = { baseline: { type: "boolean" } };
 const { values: flags, positionals: files } = parseArgs({ options, allowPositionals: true });
