@@ -160,8 +160,10 @@ func (f *flight) probed(t *Table, took uint64) {
 }
 
 // confirmSeen records that the peer has seen a session's chunks up to number, and reports whether that confirmed a
-// frame.
-func (f *flight) confirmSeen(t *Table, s *Session, number uint64, relayed bool) bool {
+// frame on this path.
+func (pt *path) confirmSeen(t *Table, s *Session, number uint64) bool {
+	f := &pt.flight
+	relayed := pt.relay != nil
 	last := -1
 	for i := range f.frames {
 		if f.frames[i].session == s.id && f.frames[i].number <= number {
@@ -174,11 +176,16 @@ func (f *flight) confirmSeen(t *Table, s *Session, number uint64, relayed bool) 
 	m := f.frames[last]
 	f.frames = f.frames[:copy(f.frames, f.frames[last+1:])]
 	f.confirmBytes(t, m.sentBytes, m.At)
-	if !m.lazy() {
-		f.ackTime.add(max(t.now-m.At, 1))
-		s.demandSendWindow(t, f.applySample(t, m.Sample, relayed))
-		f.bound(t, s.peer)
+	if m.lazy() {
+		return true
 	}
+	took := max(t.now-m.At, 1)
+	f.ackTime.add(took)
+	if relayed && len(pt.pings) == 0 { // after a timeout, an earlier acknowledgement may have been lost
+		pt.addRoundTrip(took)
+	}
+	s.demandSendWindow(t, f.applySample(t, m.Sample, relayed))
+	f.bound(t, s.peer)
 	return true
 }
 

@@ -117,3 +117,34 @@ func TestManyLanesRecoverInOneTimeout(t *testing.T) {
 		}
 	}
 }
+
+// A request, its answer and the answer's acknowledgement need no other frame, however long the pause before them.
+func TestAnOccasionalRequestTakesThreeFrames(t *testing.T) {
+	for _, delay := range []uint64{1, 50, 400} {
+		p := newPair(t)
+		p.delay[relayStub] = delay
+		p.arrive = func(table *Table, a *Arrived) {
+			table.Taken(a.Receipt)
+			if table == p.sides[1] {
+				answer := Message{Msg: p.now, From: a.To, To: a.From, Size: 200, Deadline: p.now + 30_000, Response: true}
+				table.Post(a.Peer, Key{Set: Relay | Direct}, relayStub, answer)
+			}
+		}
+		const requests = 20
+		for msg := range uint64(1 + requests) {
+			if msg == 1 {
+				clear(p.sent) // the first contact exchanges hellos
+			}
+			p.post(0, 1+msg, 200)
+			p.until(p.now + 2000)
+		}
+		if frames := p.sent[relayStub]; frames != 3*requests || len(p.got[0]) != 1+requests {
+			t.Errorf("delay %d: %d frames for %d requests, and %d answers", delay, frames, requests, len(p.got[0]))
+		}
+		for side, table := range p.sides {
+			if rtt := table.Stats()[0].RTT; rtt < 2*delay || rtt > 2*delay+table.numbers.AckDelay {
+				t.Errorf("delay %d: side %d has measured a round trip of %d ms", delay, side, rtt)
+			}
+		}
+	}
+}

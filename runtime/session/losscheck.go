@@ -12,7 +12,7 @@ type lossCheck struct {
 
 // checkForLoss sends a PING behind the unseen chunks on relay pt. It goes in this session, so that the answer has this
 // session's seen. It is also sent if the path's limit is full. No acknowledgement confirms repeats or lost frames, so
-// only the answer makes room, and no periodic PING follows (see overdueOn).
+// only the answer makes room, and no periodic PING follows one that is on its way (see pingMakesRoom).
 func (tx *transmitter) checkForLoss(t *Table, pt *path) {
 	cur := tx.cursor(pt)
 	needsAnswer := cur.at > tx.out.seen || pt.flight.full(t)

@@ -371,6 +371,35 @@ func TestModelTimedLazy(t *testing.T) {
 	checkTimed(t, true)
 }
 
+// TestModelLateRelay keeps the relay's round trip just within the 1.5 s that the guarantees cover.
+func TestModelLateRelay(t *testing.T) {
+	tier.Integration(t)
+	const longestWait = 5000
+	sc := timedScenario{secs: 40, setup: func(m *timed) {
+		m.links[0].latency = 50 + m.r.Uint64N(700)
+		m.links[0].jitter = 750 - m.links[0].latency
+		m.rate = 25 << m.r.IntN(7)
+		k := m.addChannel(10, 5)
+		m.after(20_000, func() { k.stop(true) })
+	}}
+	for seed := range tier.EachSeed(40) {
+		m := runTimed(sc, seed, seed%2 == 0)
+		v := history.Check(m.records, history.Options{OneClock: true, Refusals: true})
+		if m.err != "" || v.Err() != nil || v.Summary.Delivered != v.Summary.Posted {
+			t.Fatalf("seed %d: %s %v %+v", seed, m.err, v.Err(), v.Summary)
+		}
+		posted := map[string]uint64{}
+		for _, r := range m.records {
+			if r.Kind == history.Posted {
+				posted[r.Message] = r.At
+			}
+			if r.Kind == history.Delivered && r.At > posted[r.Message]+longestWait {
+				t.Fatalf("seed %d: message %s took %d ms", seed, r.Message, r.At-posted[r.Message])
+			}
+		}
+	}
+}
+
 func checkTimed(t *testing.T, lazy bool) {
 	for _, sc := range timedScenarios {
 		t.Run(sc.name, func(t *testing.T) {

@@ -46,7 +46,7 @@ type path struct {
 	heldSince       uint64
 	goodSince       uint64
 	failuresCleared bool   // the failure count was cleared since the path became good
-	srtt            uint64 // smoothed round trip of PINGs, in ms
+	srtt            uint64 // smoothed round trip of PINGs, and on a relay of chunks too, in ms
 	measured        bool   // srtt has a sample
 }
 

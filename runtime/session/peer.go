@@ -305,6 +305,7 @@ func (p *peer) prepare(t *Table) {
 // chunks.
 func (p *peer) sendBareFrames(t *Table) {
 	for _, s := range p.active() {
+		s.tx.ensureRTO(t)
 		s.tx.inquire(t)
 		s.sendProbe(t)
 	}

@@ -157,8 +157,8 @@ func (pt *path) maxRelayPings() int {
 	return fastPings + periodicPings + len(pt.peer.sessions)
 }
 
-// pingRelay sends a PING on a relay if one is due. PINGs measure the round trip while the relay is preferred and chunks
-// are unseen. If the peer has another relay, they also check this one's health, as on a data channel.
+// pingRelay sends a PING on a relay if one is due. If the peer has another relay, PINGs check this one's health, as on
+// a data channel.
 func (pt *path) pingRelay(t *Table) {
 	// The allowance is ignored here. Otherwise every peer with an overdue PING would be visited again in each step.
 	if due := pt.relayPingDue(t); due == 0 || due > t.now {
@@ -190,9 +190,7 @@ func (pt *path) relayPingDue(t *Table) uint64 {
 		if !hedged && (s.tx.use[0] != pt || !s.tx.awaitsAck()) {
 			continue
 		}
-		// A lone relay that is late is probably overloaded. The retransmission timeout asks again, and the node says
-		// when the peer has replaced its socket.
-		if s.tx.overdueOn(pt) || s.tx.onlyWaitsOn(t, pt) {
+		if s.tx.use.usesLoneRelay() && !pt.pingMakesRoom(t) {
 			continue
 		}
 		wanted = true
@@ -213,36 +211,23 @@ func (pt *path) relayPingDue(t *Table) uint64 {
 	return due
 }
 
-// overdueOn reports whether pt is the session's lone relay, and has left a PING unanswered after a timeout.
-func (tx *transmitter) overdueOn(pt *path) bool {
-	return tx.rto != 0 && len(pt.pings) > 0 && tx.use[0] == pt && tx.use.usesLoneRelay()
+// pingMakesRoom reports whether the path's limit is full, and no PING is on its way whose answer would make room. Only
+// then does a lone relay get a periodic PING. It has no rival whose health would matter, acknowledgements measure its
+// round trip, and the retransmission timeout asks about a loss. Further PINGs would only add to an overload.
+func (pt *path) pingMakesRoom(t *Table) bool {
+	last := len(pt.pings) - 1
+	onItsWay := last >= 0 && pt.pings[last].sentBytes >= pt.flight.clearedBytes
+	return pt.flight.full(t) && !onItsWay
 }
 
-// onlyWaitsOn reports whether the session has sent its few messages on a lone relay that answers late, and a PING is
-// unanswered. overdueOn misses that, because each late acknowledgement restarts the timeout.
-func (tx *transmitter) onlyWaitsOn(t *Table, pt *path) bool {
-	const few = 16 // a steady flow needs the PINGs to measure its path
-	quiet := !tx.out.hasUnnumbered() && tx.out.outstanding.len() <= few
-	return quiet && pt.answersLate(t) && tx.use.usesLoneRelay()
-}
-
-// answersLate reports whether a PING is unanswered, on a path that has recently needed more than MinRTO for one.
-func (pt *path) answersLate(t *Table) bool {
-	if len(pt.pings) == 0 {
-		return false
-	}
-	waited := pt.pings[len(pt.pings)-1].at - pt.pings[0].at
-	return max(pt.srtt, waited) > t.numbers.MinRTO
-}
-
-// mayHaveLostNotice reports whether a session is overdue on a relay that used to answer promptly. A server gets every
-// notice of its node.
+// mayHaveLostNotice reports whether a lone relay that used to answer promptly has left the PING of a timeout
+// unanswered. A server gets every notice of its node.
 func (pt *path) mayHaveLostNotice(t *Table) bool {
-	if pt.relay == nil || pt.relay.inProcess || pt.srtt > t.numbers.MinRTO {
+	if pt.relay == nil || pt.relay.inProcess || pt.srtt > t.numbers.MinRTO || len(pt.pings) == 0 {
 		return false
 	}
 	for _, s := range pt.peer.active() {
-		if s.tx.overdueOn(pt) {
+		if s.tx.rto != 0 && s.tx.use[0] == pt && s.tx.use.usesLoneRelay() {
 			return true
 		}
 	}
@@ -279,15 +264,19 @@ func (pt *path) recoverLoss(t *Table) {
 	}
 }
 
+// addRoundTrip adds a sample, in ms, to the path's smoothed round trip.
+func (pt *path) addRoundTrip(took uint64) {
+	if pt.measured {
+		took = (3*pt.srtt + took) / 4
+	}
+	pt.srtt = took
+	pt.measured = true
+}
+
 // answered updates the path's round trip, lease and state from the answer to PING p.
 func (pt *path) answered(t *Table, p ping) {
 	took := t.now - p.at
-	if !pt.measured {
-		pt.srtt = took
-		pt.measured = true
-	} else {
-		pt.srtt = (3*pt.srtt + took) / 4
-	}
+	pt.addRoundTrip(took)
 	pt.leaseStart = max(pt.leaseStart, p.at)
 	pt.flight.confirmBytes(t, p.sentBytes, p.at)
 	if p.ahead > 0 {

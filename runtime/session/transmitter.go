@@ -126,7 +126,7 @@ func (tx *transmitter) seenAdvanced(t *Table) {
 	for _, cur := range tx.cursors {
 		pt := cur.path
 		pt.fullNotices = 0
-		confirmed := pt.flight.confirmSeen(t, tx.session, tx.out.seen, pt.relay != nil)
+		confirmed := pt.confirmSeen(t, tx.session, tx.out.seen)
 		if confirmed {
 			pt.hedge.backoff = 0
 		}
@@ -141,6 +141,14 @@ func (tx *transmitter) seenAdvanced(t *Table) {
 func (tx *transmitter) checkRTO(t *Table) {
 	if tx.rtoAt != 0 && t.now >= tx.rtoAt {
 		tx.timeOut(t)
+	}
+}
+
+// ensureRTO starts the retransmission timeout of unseen chunks that wait for room on their path, as after a restore.
+// Sending would start it too, but only the timeout's PING may ever make that room.
+func (tx *transmitter) ensureRTO(t *Table) {
+	if tx.rtoAt == 0 && tx.session.unseen() && tx.use[0] != nil && tx.use[0].open() {
+		tx.rtoAt = t.now + tx.rtoLength(t)
 	}
 }
 
