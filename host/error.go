@@ -26,6 +26,7 @@ const (
 	NoPeerConnection   Code = "no-peer-connection"
 	NotEncrypted       Code = "not-encrypted"
 	PinMismatch        Code = "pin-mismatch"
+	ReceiverFull       Code = "receiver-full"
 )
 
 // Codes of invalid calls and other failures.
@@ -63,6 +64,7 @@ var codeDescriptions = map[Code]string{
 	NoPeerConnection:   "the policy requires a direct connection, and there is none",
 	NotEncrypted:       "encryption is required, and the other side, the node or this kind of address lacks it",
 	PinMismatch:        "the node says that the name belongs to another runtime than the pinned one",
+	ReceiverFull:       "the receiver has reached its limit of peers and lanes; try again later",
 	NameTaken:          "the name is in use by another runtime",
 	Cancelled:          "the call was cancelled",
 	Broken:             "the core failed",

@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"strconv"
 	"time"
 
 	"github.com/coder/websocket"
@@ -21,6 +22,7 @@ type relay struct {
 	client    *client
 	names     []*route // indexed by handle
 	unknown   int      // how many runtimes the client has named that had no route
+	grant     handleGrant
 	upload    upload.Meter
 	errors    int       // invalid binary messages so far
 	explained time.Time // when the client was last told why a frame was refused
@@ -98,8 +100,8 @@ func (r *relay) mark(envelope []byte) {
 // name handles a NAME envelope, which binds a handle to a runtime. It closes the socket if the budget refuses.
 func (r *relay) name(handle uint64, url string) {
 	c := r.client
-	if handle > frame.MaxHandle && !c.socket.inProcess() {
-		r.badEnvelope("frame: NAME: handle is not in 1..4095")
+	if handle > r.maxHandle() {
+		r.badEnvelope("frame: NAME: handle is not in 1.." + strconv.FormatUint(r.maxHandle(), 10))
 		return
 	}
 	runtime, err := address.Parse(url)
@@ -122,10 +124,11 @@ func (r *relay) name(handle uint64, url string) {
 		r.names = append(r.names, nil)
 	}
 	if handle > frame.MaxHandle {
-		c.out.allowSenders(min(2*len(r.names), frame.MaxServerHandle)) // with room for those that have left
+		c.out.allowSenders(min(2*len(r.names), int(r.maxHandle()))) // with room for those that have left
 	}
 	r.undefine(handle)
 	r.names[handle] = c.node.routes.use(runtime, c, handle)
+	r.reviewGrant(r.names[handle])
 }
 
 // An admitted client gets handles even from a full node, because a refusal would close its socket. That ends once it

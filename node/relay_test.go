@@ -9,6 +9,7 @@ import (
 
 	"github.com/coder/websocket"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
+	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
 )
 
@@ -293,4 +294,17 @@ func lookUp(s *senderHandles, of *route) (handle uint64, known bool) {
 		return source.handle, true
 	}
 	return s.define(of), false
+}
+
+func TestMadeUpNamesEarnNoMoreHandles(t *testing.T) {
+	w := newWorld(t, nil)
+	a := w.enter()
+	r := &w.node.routes.byURL[address.MustParse(a.url)].client.Load().relay
+	r.client.progress.marks.Store(true)
+	for handle := range uint64(frame.MaxHandle + 1) {
+		a.name(1+handle, fmt.Sprintf("runtime://a.example/nobody%d", handle))
+	}
+	if desc := a.expectFrameError(); !strings.Contains(desc, "1..4095") {
+		t.Errorf("got %q", desc)
+	}
 }

@@ -67,7 +67,7 @@ func (b *sendBuffer) makeEssential(l *Limits) {
 	b.pacer.disable()
 }
 
-// allowSenders raises the number of handles by which a runtime of the node knows its senders.
+// allowSenders raises the number of handles by which the client knows its senders.
 func (b *sendBuffer) allowSenders(limit int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -116,12 +116,16 @@ func (b *sendBuffer) feed(number uint64, envelope []byte) queueResult {
 }
 
 // notice queues a NOTICE about a peer, or about session frame f to that peer. Notices are best effort, and are dropped
-// if there is no room, except that the node's own runtime learns of every departure.
+// if there is no room. Nothing repeats the news of a departure, so there is room for all senders to leave at once, and
+// for every departure at the node's own runtime.
 func (b *sendBuffer) notice(about *route, handle uint64, reason byte, f []byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	envelope := frame.AppendNotice(nil, handle, reason, f)
 	limit := b.frameLimit
+	if f == nil {
+		limit += len(b.senders.routes) * (heldOverhead + len(envelope))
+	}
 	if b.essential && f == nil {
 		limit = math.MaxInt / 2
 	}

@@ -131,7 +131,7 @@ func (l *link) maxHandle() uint64 {
 	if memnet.IsPipe(l.socket.wire.LocalAddr().Network()) { // the node is in this process
 		return frame.MaxServerHandle
 	}
-	return frame.MaxHandle
+	return frame.MaxGrantedHandle
 }
 
 // peerUpdated handles what the node reports about a peer's login.

@@ -277,7 +277,8 @@ func (n *Node) Transmit(handle uint64, pieces ...[]byte) error {
 	return n.encryption.Send(handle, pieces)
 }
 
-// Name assigns handle, from 1 to 4095, to runtime for the frames sent on this connection.
+// Name assigns handle to runtime for the frames sent on this connection. It is from 1 to 4095, unless a Noticed with
+// frame.NoticeHandles has allowed more.
 func (n *Node) Name(handle uint64, runtime address.Address) error {
 	n.encryption.Lock()
 	defer n.encryption.Unlock()

@@ -108,8 +108,9 @@ func (e *Endpoint) Name(handle uint64, url address.Address) {
 		e.keys.previous.retire(forgotten)
 	}
 	e.handles.define(handle, url)
-	// A node's own runtime has a handle for each client, and each reconnect of a client adds a key.
-	limit := 4 * len(e.handles.targets)
+	// A backend has a handle for each client, and each reconnect of a client adds a key. The limit outlasts the socket,
+	// as the keys do.
+	limit := max(e.keys.limit, 4*len(e.handles.targets))
 	e.peers.limit = limit
 	e.keys.limit = limit
 }

@@ -94,6 +94,7 @@ func assemble(c Config) *Engine {
 		sessions: session.New(c.Runtime, c.Wall, source, n.Session),
 		jobs:     jobTable{pending: map[uint64]job{}},
 	}}
+	e.sessions.SetRelayOnly(!c.Direct)
 	v := &e.env
 	e.outbox = outbox{env: v, router: &e.router, flights: &e.flights, deliveries: &e.deliveries}
 	e.router = router{
@@ -213,6 +214,7 @@ func (e *Engine) restarted(ev *Restored) {
 	e.jobs.restarted()
 	e.routes.restarted()
 	newStubs := e.nodes.restarted()
+	e.sessions.SetRelayOnly(!ev.Direct)
 	e.sessions.Restored(ev.Wall, func(stub uint64) uint64 { return newStubs[stub] })
 	e.registrar.restarted()
 	e.grace.restarted(previous)

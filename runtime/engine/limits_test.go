@@ -30,6 +30,8 @@ func TestLimitsAreDocumented(t *testing.T) {
 	documented(t, string(page), "QueueBytes", s.QueueBytes)
 	documented(t, string(page), "Largest", s.Largest)
 	documented(t, string(page), "Sessions", s.Sessions)
+	documented(t, string(page), "PeerSessions", s.PeerSessions)
+	documented(t, string(page), "Dormant", s.Dormant)
 }
 
 func documented(t *testing.T, page, name string, value any) {

@@ -158,6 +158,7 @@ var reasons = map[session.Outcome]string{
 	session.PeerNotBound:     "not-bound",
 	session.PeerUnsupported:  "unsupported-payload",
 	session.PeerForbidden:    "refused",
+	session.PeerFull:         "receiver-full",
 	session.NotEncrypted:     "not-encrypted",
 }
 

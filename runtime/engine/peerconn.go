@@ -57,6 +57,14 @@ func (p *peerConn) usable() bool {
 // expected reports whether a connection exists, is being set up, or will be dialled once the node is connected.
 func (p *peerConn) expected() bool { return p.phase != idle || p.awaitsNode }
 
+// connectFor dials for a message, unless the peer has said that its run has no WebRTC. A message that must not use the
+// relay dials anyway, because no hello would tell of the peer's next run.
+func (p *peerConn) connectFor(r *resolver.Route) {
+	if r.Only || !p.table.sessions.RelayOnly(p.peer) {
+		p.connect()
+	}
+}
+
 // connect dials the peer, unless an attempt is in progress or a backoff or limit forbids one. If the peer's node is
 // disconnected, the dial is deferred until the node connects.
 func (p *peerConn) connect() {

@@ -54,12 +54,16 @@ func (t *peerTable) evict() {
 	}
 }
 
-func (t *peerTable) connect(peer address.Address) { t.open(peer).connect() }
-
-// postponed reports whether a backoff or the connection limit prevents an attempt now.
+// postponed reports whether a backoff, the connection limit or the peer's lack of WebRTC prevents an attempt now.
 func (t *peerTable) postponed(peer address.Address) bool {
 	p := t.byPeer[peer]
-	if p == nil || p.phase != idle {
+	if p != nil && p.phase != idle {
+		return false
+	}
+	if t.sessions.RelayOnly(peer) {
+		return true
+	}
+	if p == nil {
 		return false
 	}
 	_, _, holdDown := t.sessions.Channels(peer)

@@ -91,7 +91,7 @@ func (rt *router) postToSession(m *message, r *resolver.Route) {
 		rt.lookups.watchOffline(m.to.Entity(), r.Peer)
 	}
 	if r.Direct {
-		rt.peers.connect(r.Peer)
+		rt.peers.open(r.Peer).connectFor(r)
 	}
 }
 

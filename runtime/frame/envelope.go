@@ -23,10 +23,16 @@ const (
 	NoticeEncrypted    = 8 // frames to the peer are encrypted from now on; never from a node
 
 	NoticeQueued = 9 // the frame will be forwarded, but waits behind earlier ones for the peer's link
+
+	// NoticeHandles is about no peer. In place of a handle, it has the highest one that the client may now define.
+	NoticeHandles = 10
 )
 
-// MaxHandle is the highest handle that a NAME envelope may define.
+// MaxHandle is the highest handle that a NAME envelope may define, until the node allows more with NoticeHandles.
 const MaxHandle = 4095
+
+// MaxGrantedHandle is the highest handle that NoticeHandles may allow.
+const MaxGrantedHandle = 1<<19 - 1
 
 // MaxServerHandle replaces MaxHandle between a node and a runtime in its own process.
 const MaxServerHandle = 1<<24 - 1
@@ -65,7 +71,7 @@ func ReadEnvelopeUpTo(maxHandle uint64, b []byte) (Envelope, error) {
 			return Envelope{}, errors.New("frame: NAME: length and content differ")
 		}
 		if handle == 0 || handle > maxHandle {
-			return Envelope{}, errors.New("frame: NAME: handle is not in 1..4095")
+			return Envelope{}, errors.New("frame: NAME: handle is out of range")
 		}
 		e.Runtime = string(rest[n:])
 	case KindForward:

@@ -50,6 +50,12 @@ const FeatureAckNow = 1 << 2
 // FeatureAckLater in Hello.Features says that the sender understands Header.AckLater.
 const FeatureAckLater = 1 << 3
 
+// FeatureRefuseFull in Hello.Features says that the sender understands the code of a REFUSE from a full runtime.
+const FeatureRefuseFull = 1 << 4
+
+// FeatureRelayOnly in Hello.Features says that this run of the sender has no data channels.
+const FeatureRelayOnly = 1 << 5
+
 // Control reports whether the chunk carries control information instead of a part of a message.
 func (f ChunkFlags) Control() bool { return f&(Def|Taken|Refuse) != 0 }
 

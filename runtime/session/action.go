@@ -83,6 +83,7 @@ const (
 	Legacy // the peer does not support sessions; the owner should send a plain message
 	NotEncrypted
 	Discarded // the node refused the login that the message followed; the owner should route it again
+	PeerFull  // the peer refused the message: it has no room for this session
 )
 
 // Refusal codes, as REFUSE chunks carry them.
@@ -92,6 +93,7 @@ const (
 	RefuseNotBound    = 3
 	RefuseUnsupported = 4
 	RefuseForbidden   = 5
+	RefuseFull        = 6
 
 	refuseAgain = 8 // flag added to a code: a listener of an earlier run got the message and may have handled it
 )

@@ -26,6 +26,7 @@ func walkWithLanes(t *testing.T, seed uint64, unindexed int) (trace []string) {
 	for _, table := range p.sides {
 		table.numbers.Unindexed = unindexed
 		table.numbers.Sessions = 20 + draw.IntN(20)
+		table.numbers.PeerSessions = 20 + draw.IntN(20)
 	}
 	for msg := range uint64(150) {
 		side := draw.IntN(2)

@@ -9,7 +9,7 @@ import (
 func TestAPeerSurvivesTheEvictionOfItsLastSession(t *testing.T) {
 	p := newPair(t)
 	table := p.sides[0]
-	table.numbers.Sessions = 1
+	table.numbers.PeerSessions = 1
 	p.post(0, 1, 10)
 	p.until(60_000)
 

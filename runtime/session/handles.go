@@ -7,6 +7,7 @@ import (
 
 func (r *relay) forgetHandles() {
 	r.lastDefined = 0
+	r.granted = 0
 	r.out = map[address.Address]uint64{}
 	r.named = nil
 	r.in = nil
@@ -17,7 +18,14 @@ func (r *relay) maxHandle() uint64 {
 	if r.inProcess {
 		return frame.MaxServerHandle
 	}
-	return frame.MaxHandle
+	return max(frame.MaxHandle, r.granted)
+}
+
+// grantHandles raises the highest outgoing handle. With a handle for each peer, the node reports every departure.
+func (t *Table) grantHandles(stub, highest uint64) {
+	if r := t.findRelay(stub); r != nil {
+		r.granted = max(r.granted, min(highest, frame.MaxGrantedHandle))
+	}
 }
 
 // freeHandle undefines a server's handle for a peer that it has forgotten, so that the host and the node forget that
@@ -50,6 +58,8 @@ func (r *relay) nextHandle(t *Table) uint64 {
 				return r.lastDefined
 			}
 		}
+	}
+	if defined < r.maxHandle() {
 		r.lastDefined = defined
 	}
 	r.lastDefined = r.lastDefined%r.maxHandle() + 1
@@ -84,7 +94,7 @@ func (r *relay) handle(t *Table, url address.Address) uint64 {
 // HandleNamed reports that the node has defined an incoming handle as url. If url is not a runtime's address, the
 // handle becomes undefined.
 func (t *Table) HandleNamed(stub, handle uint64, url address.Address) {
-	if handle == 0 || handle > t.relay(stub).maxHandle() {
+	if handle == 0 || handle > max(t.relay(stub).maxHandle(), frame.MaxGrantedHandle) {
 		t.dropped++
 		return
 	}

@@ -23,11 +23,12 @@ type handshake struct {
 
 // offer holds the limits and features of the peer's last hello.
 type offer struct {
-	window    int  // the peer's receive window
-	largest   int  // the largest message that both sides accept
-	selective bool // the peer supports TAKEN chunks
-	ackNow    bool // the peer supports the flag ACK-NOW
-	ackLater  bool // the peer supports the flag ACK-LATER
+	window     int  // the peer's receive window
+	largest    int  // the largest message that both sides accept
+	selective  bool // the peer supports TAKEN chunks
+	ackNow     bool // the peer supports the flag ACK-NOW
+	ackLater   bool // the peer supports the flag ACK-LATER
+	refuseFull bool // the peer knows the code RefuseFull
 }
 
 // tags caches the short-frame tags, one for each direction, of a pair of incarnations.
@@ -85,11 +86,12 @@ func (hs *handshake) peerMoved(inc uint64) {
 
 func (hs *handshake) noteOffer(t *Table, h *frame.Hello) {
 	hs.offer = offer{
-		window:    int(min(h.Window, uint64(max(t.numbers.Window, t.numbers.PeerWindow)))),
-		largest:   int(min(h.Largest, uint64(t.numbers.Largest))),
-		selective: h.Features&frame.FeatureTaken != 0,
-		ackNow:    h.Features&frame.FeatureAckNow != 0,
-		ackLater:  h.Features&frame.FeatureAckLater != 0,
+		window:     int(min(h.Window, uint64(max(t.numbers.Window, t.numbers.PeerWindow)))),
+		largest:    int(min(h.Largest, uint64(t.numbers.Largest))),
+		selective:  h.Features&frame.FeatureTaken != 0,
+		ackNow:     h.Features&frame.FeatureAckNow != 0,
+		ackLater:   h.Features&frame.FeatureAckLater != 0,
+		refuseFull: h.Features&frame.FeatureRefuseFull != 0,
 	}
 }
 

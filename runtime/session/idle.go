@@ -1,56 +1,5 @@
 package session
 
-import "github.com/hyroute/hyroute/runtime/order"
-
-// makeRoom drops sessions if a new one with p would exceed a limit. It reports whether there is room.
-func (t *Table) makeRoom(p *peer) bool {
-	if t.server.enabled {
-		return len(p.sessions) < serverPeerSessions || t.evict(p.sessions)
-	}
-	t.sweepDue = t.sweepDue || t.tooManyDormant(t.sessions.Len())
-	return t.sessions.Len() < t.numbers.Sessions || t.evict(t.sessions.Values())
-}
-
-// evictedShare divides the unused sessions of a full table. One such part is dropped, so that the search is rare.
-const evictedShare = 16
-
-// evict drops the least recently used of the candidates that are not in use, and reports whether there were any.
-func (t *Table) evict(candidates []*Session) bool {
-	var unused []*Session
-	for _, s := range candidates {
-		if !s.carriesPings() && (s.idle() || s.peer.gone && !s.awaited()) {
-			unused = append(unused, s)
-		}
-	}
-	t.forgetOldest(unused, (len(unused)+evictedShare-1)/evictedShare)
-	return len(unused) > 0
-}
-
-// carriesPings reports whether the session must stay, because the PINGs of the peer's data channels need one.
-func (s *Session) carriesPings() bool { return len(s.peer.channels) > 0 && s == s.peer.sessions[0] }
-
-// finishedWeight is how much faster a session ages if its peer has left or takes ever new lanes. Past visitors then do
-// not displace a quiet peer that is still connected, and a peer that is just reconnecting still keeps its session.
-const finishedWeight = 256
-
-// weightedAge returns how long the session counts as unused.
-func (s *Session) weightedAge(t *Table) uint64 {
-	age := t.now - min(s.lastUse, t.now)
-	if s.peer.gone || s.key.Lane != "" && len(s.peer.sessions) > serverPeerSessions {
-		return age * finishedWeight
-	}
-	return age
-}
-
-// forgetOldest drops the count sessions of a list that count as unused for longest.
-func (t *Table) forgetOldest(list []*Session, count int) {
-	order.Sort(len(list), func(i, j int) bool {
-		a, b := list[i].weightedAge(t), list[j].weightedAge(t)
-		return a > b || a == b && list[i].id < list[j].id
-	}, func(i, j int) { list[i], list[j] = list[j], list[i] })
-	t.forget(list[:count])
-}
-
 // forget drops sessions that are not awaited. It also drops their peers, unless those have another session or a data
 // channel.
 func (t *Table) forget(list []*Session) {
@@ -60,6 +9,7 @@ func (t *Table) forget(list []*Session) {
 		s.out.dropExpired(t)
 		s.in.dropOpen(t)
 		s.in.dropBuffer(t)
+		s.in.setOverLimit(t, false)
 		t.sessions.Remove(s.id)
 		s.tx.startOver()
 	}
@@ -137,6 +87,7 @@ func (t *Table) discountGap(now uint64) {
 // sweep drops or shrinks the sessions that have long been unused. Their incomplete incoming messages are freed.
 func (t *Table) sweep() {
 	t.sweepDue = false
+	t.admission.added = 0
 	var unused []*Session
 	for _, p := range t.inOrder() {
 		for _, s := range p.sessions {
@@ -155,7 +106,8 @@ func (t *Table) sweep() {
 // retryTime is how long, in ms, an absent peer may still be retrying messages with the default deadline.
 const retryTime = 60_000
 
-func (t *Table) tooManyDormant(n int) bool { return t.numbers.Dormant > 0 && n > t.numbers.Dormant }
+// tooManyDormant reports whether n exceeds Numbers.Dormant. A server applies that limit in forgetDeparted.
+func (t *Table) tooManyDormant(n int) bool { return !t.server.enabled && n > t.numbers.Dormant }
 
 // limitDormant forgets the oldest dormant sessions beyond Numbers.Dormant.
 func (t *Table) limitDormant() {
@@ -164,22 +116,23 @@ func (t *Table) limitDormant() {
 	}
 	var dormant []*Session
 	for _, s := range t.sessions.Values() {
-		if t.now >= s.lastUse+s.peer.dormantAfter(t) && !s.awaited() && len(s.peer.channels) == 0 {
+		if t.dormant(s) && !s.awaited() && len(s.peer.channels) == 0 {
 			dormant = append(dormant, s)
 		}
 	}
 	t.forgetOldest(dormant, max(len(dormant)-t.numbers.Dormant, 0))
 }
 
-// dormantAfter returns how long, in ms, a session with the peer must be unused to count as dormant.
-func (p *peer) dormantAfter(t *Table) uint64 {
+// dormant reports whether the peer has left, or has not used the session for long.
+func (t *Table) dormant(s *Session) bool {
+	p := s.peer
 	switch {
 	case p.absent:
-		return retryTime
+		return t.now >= max(s.lastUse, p.absentSince)+retryTime
 	case len(p.sessions) > 2*t.numbers.Dormant: // it takes ever new lanes, and probes before it uses an old one
-		return probeAfterIdle + retryTime
+		return t.now >= s.lastUse+probeAfterIdle+retryTime
 	}
-	return shrinkAfter // the node reports a departure only on a socket that has used the peer
+	return t.now >= s.lastUse+shrinkAfter && !p.watched() // its departure may have gone unreported
 }
 
 // longUnused reports whether the session is old enough to drop.

@@ -46,11 +46,12 @@ type Numbers struct {
 	QueueLength  int    // queued messages per receiving address
 	Flows        int    // flow indexes per stream
 	Sessions     int    // sessions per table
+	PeerSessions int    // sessions per peer
 	Channels     int    // data channels per peer
 
 	PeerWindow    int // limit on one base window plus the growth of all windows with one peer, per direction
 	RuntimeWindow int // limit on the growth of all windows together, per direction
-	Dormant       int // settled sessions that are kept for peers that left; 0: any number
+	Dormant       int // settled sessions that are kept for peers that left
 	Unindexed     int // sessions with one peer up to which each step visits them all; see laneIndex
 }
 
@@ -58,6 +59,8 @@ type Numbers struct {
 func (n *Numbers) Compact() {
 	n.PeerWindow = 4 << 20
 	n.RuntimeWindow = 4 << 20
+	n.Sessions = 10_000
+	n.PeerSessions = 2500
 	n.Dormant = 64
 	// A host that stores its state after most steps would have to store it again for a delayed acknowledgement.
 	n.AckPause = 0
@@ -79,7 +82,8 @@ func DefaultNumbers() Numbers {
 		FirstFlight: c.First, SlowFrame: c.Least, Standing: c.Queue, SlowStanding: c.SlowQueue, Rebase: c.Memory,
 		LeastFlight: 32 << 10, MostFlight: 768 << 10,
 		Largest:    16 << 20,
-		QueueBytes: 4 << 20, QueueLength: 16_384, Flows: 64, Sessions: 10_000, Channels: 2,
+		QueueBytes: 4 << 20, QueueLength: 16_384, Flows: 64, Channels: 2,
+		Sessions: 200_000, PeerSessions: 10_000, Dormant: 10_000,
 		PeerWindow: 16 << 20, RuntimeWindow: 64 << 20, Unindexed: 16,
 	}
 }

@@ -43,6 +43,9 @@ func (out *sendHalf) release(t *Table, done uint64) {
 // delivered settles and frees a message that the peer is done with. No chunk may refer to it any more.
 func (out *sendHalf) delivered(t *Table, m *message) {
 	out.acknowledged++
+	if !m.settled {
+		out.peerFull = false
+	}
 	out.limits.acknowledged(m, out.sendWindow(t), t.now)
 	m.leave(t, Delivered, false)
 	t.spare.Give(m)
@@ -95,6 +98,9 @@ func (out *sendHalf) refusedByPeer(t *Table, a *frame.Chunk) {
 		outcome = PeerNotBound
 	case RefuseForbidden:
 		outcome = PeerForbidden
+	case RefuseFull:
+		outcome = PeerFull
+		out.peerFull = true
 	}
 	for _, m := range out.outstanding.list() {
 		if m.end == a.Number {

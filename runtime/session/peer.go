@@ -20,6 +20,7 @@ type peer struct {
 	absent         bool       // all open relays have reported the peer absent
 	absentSince    uint64     // when the peer became absent; 0: it is not absent
 	gone           bool       // a Presence action has reported the peer gone
+	relayOnly      bool       // the peer's last hello said that its run has no data channels
 	pathReason     string     // reason for the last change of paths
 	race           *race      // nil before the first bulk data under a grant
 	dirty          bool       // the peer is in Table.dirty
@@ -64,37 +65,20 @@ func (t *Table) find(url address.Address) *peer {
 	return t.latest
 }
 
-// session returns the session with that key, creating it if necessary. It returns nil if the table is full and no
-// session can be dropped.
-func (p *peer) session(t *Table, key Key) *Session {
-	if s := p.withKey(key); s != nil {
-		return s
-	}
-	hasRoom := t.makeRoom(p)
-	if !hasRoom {
-		t.forgetIfUnused(p)
-		return nil
-	}
-	t.peers[p.url] = p // a forgotten session may have been this peer's last
-	s := newSession(t, p, key)
-	t.server.count(p, -1)
-	p.sessions = append(p.sessions, s)
-	t.server.count(p, 1)
-	t.sessions.Put(s.id, s)
-	return s
-}
-
-// sessionOf returns the session that a frame belongs to, or nil if the table is full. If a short frame matches no
+// sessionOf returns the session that a frame belongs to, or nil if there is no room. If a short frame matches no
 // session, all of the peer's sessions answer with a hello; one is created if there is none.
 func (p *peer) sessionOf(t *Table, h *frame.Header) *Session {
 	if h.Long {
-		return p.session(t, Key{CarrierSet(h.Hello.Set), h.Hello.Lane})
+		return p.sessionForFrame(t, Key{CarrierSet(h.Hello.Set), h.Hello.Lane})
 	}
 	if s := p.withTag(h.Tag); s != nil {
+		if s.in.overLimit {
+			return p.sessionForFrame(t, s.key) // there may be room by now
+		}
 		return s
 	}
 	if len(p.sessions) == 0 {
-		return p.session(t, Key{Set: Relay | Direct})
+		return p.sessionForFrame(t, Key{Set: Relay | Direct})
 	}
 	t.touch(p)
 	for _, s := range p.sessions[1:] {
@@ -297,6 +281,7 @@ func (p *peer) prepare(t *Table) {
 		p.checkLanePaths(t)
 	}
 	for _, s := range p.active() {
+		p.stopServingBoth(t, s)
 		s.tx.choosePaths(t)
 	}
 }

@@ -29,10 +29,11 @@ type receiveHalf struct {
 	restoredPending []pendingReceipt // the entries of pending at the restore, until their chunks arrive again
 
 	// What the peer must be told.
-	ack      ackTimer
-	refusals []chunk // REFUSE chunks to be numbered before the next message
-	takenEnd uint64  // the highest number that was taken out of order
-	takenDue bool    // an entry of pending may have its report flag set
+	overLimit bool // the table had no room for the session, so each message is refused
+	ack       ackTimer
+	refusals  []chunk // REFUSE chunks to be numbered before the next message
+	takenEnd  uint64  // the highest number that was taken out of order
+	takenDue  bool    // an entry of pending may have its report flag set
 }
 
 // partialMessage is the incoming message that is being reassembled.
@@ -278,13 +279,9 @@ func (in *receiveHalf) handOver(t *Table, direct bool) {
 	in.pending.add(pendingReceipt{begin: o.first, end: o.last, cost: o.size, flow: o.flow, again: again})
 	in.pendingCost += o.size
 	f := in.flows.get(o.flow)
-	if !f.defined || o.tooBig || f.moved {
+	if code := in.refusalCode(f, o.tooBig); code != 0 {
 		if !o.tooBig {
 			t.act(&Drop{Session: in.sessionID, First: in.held(o.first), Last: in.held(o.last)})
-		}
-		code := uint8(RefuseUnsupported)
-		if f.moved {
-			code = RefuseMoved
 		}
 		in.refuse(o.last, code)
 		return

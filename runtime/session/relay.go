@@ -17,6 +17,7 @@ type relay struct {
 	grant       grant                      // limits the rate of bulk data that could use a data channel instead
 	waiting     scheduler                  // peers that have more to send when the relay has room
 	lastDefined uint64                     // the outgoing handle that was defined last
+	granted     uint64                     // the highest outgoing handle that the node has allowed on this socket; 0: the usual one
 	cached      uint64                     // cache: the outgoing handle that was looked up last
 	out         map[address.Address]uint64 // outgoing handles by URL
 	named       []address.Address          // URLs by outgoing handle
@@ -73,21 +74,32 @@ func (t *Table) RelayOpened(stub uint64) {
 		pt.flight.restart()
 		for _, s := range p.sessions {
 			s.tx.lostBy(t, pt)
-			if best := p.choose(t, s.key.Set)[0]; best != nil && best.relay != nil {
+			if best := p.choose(t, s.tx.allowedPaths())[0]; best != nil && best.relay != nil {
 				s.suspectRestart() // without a socket, the node could not report that the peer left
 			}
 		}
 		p.pathReason = "node-back"
 		t.touch(p)
 	}
+	t.PostponeChecks(stub, 0)
 }
+
+// The first promptChecks peers get their PING on a new socket at once, and the others checkGap ms apart. Each costs a
+// new key, and the node needs a round trip to allow more handles.
+const (
+	promptChecks = frame.MaxHandle / 2
+	checkGap     = 2
+)
 
 // PostponeChecks gives idle peers wait ms to reconnect before they get a PING. Call it after RelayOpened if the node
 // may have restarted, so that the first runtime to return does not report all others as gone.
 func (t *Table) PostponeChecks(stub, wait uint64) {
+	count := 0
 	for _, p := range t.behind(stub) {
 		if pt := p.findRelay(stub); pt.checkAt != 0 {
-			pt.checkAt = t.now + wait
+			count++
+			delay := wait + checkGap*uint64(max(count-promptChecks, 0))
+			pt.checkAt = max(t.now+delay, 1)
 		}
 	}
 }
@@ -158,6 +170,10 @@ func (t *Table) addressee(stub, handle uint64) *peer {
 // Notice processes a NOTICE about the peer that an outgoing handle stands for. reason is one of the frame.Notice
 // constants, most of which mean that a frame was not forwarded.
 func (t *Table) Notice(stub, handle, reason uint64) {
+	if reason == frame.NoticeHandles {
+		t.grantHandles(stub, handle)
+		return
+	}
 	p := t.addressee(stub, handle)
 	if p == nil {
 		return
@@ -228,6 +244,9 @@ func (r *relay) snapshot(c *snapshot.Codec) {
 	c.Int(&r.stepLimit.bytes)
 	c.Int(&r.stepLimit.perStep)
 	c.Uint64(&r.lastDefined)
+	if c.Since(18) {
+		c.Uint64(&r.granted)
+	}
 	if c.Since(15) {
 		skipBefore16(c, 1)
 		c.Bool(&r.loggingIn)

@@ -2,6 +2,21 @@ package session
 
 import "github.com/hyroute/hyroute/runtime/frame"
 
+// refusalCode returns why a message in flow f must not be handed over, or 0.
+func (in *receiveHalf) refusalCode(f *inflow, tooBig bool) uint8 {
+	switch {
+	case f.moved:
+		return RefuseMoved
+	case !f.defined || tooBig:
+		return RefuseUnsupported
+	case !in.overLimit:
+		return 0
+	case in.handshake.offer.refuseFull:
+		return RefuseFull
+	}
+	return RefuseForbidden // the peer would take RefuseFull for an unreadable value. compat(0.8.0)
+}
+
 func (in *receiveHalf) refuse(end uint64, code uint8) {
 	list := in.pending.list()
 	for i := range list {

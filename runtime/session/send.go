@@ -33,6 +33,7 @@ type sendHalf struct {
 	growth     windowGrowth
 	limits     flowControl
 	probe      restartProbe
+	peerFull   bool // the peer has refused a message for lack of room, and has taken none since
 }
 
 func (out *sendHalf) idle() bool {

@@ -37,10 +37,11 @@ type departure struct {
 	at   uint64
 }
 
-// Serve makes a new table that of a server. Numbers.Sessions then limits only the sessions with peers that are gone.
+// Serve makes a new table that of a server. Numbers.Sessions then does not apply.
 // home is the stub of the node that the runtime is part of, which accepts handles up to frame.MaxServerHandle.
 func (t *Table) Serve(home uint64) {
 	t.server.enabled = true
+	t.numbers.PeerSessions = serverPeerSessions
 	t.relay(home).inProcess = true
 }
 
@@ -100,7 +101,7 @@ func (t *Table) forgetDeparted() {
 	x.excess = 0
 	for x.departures.len() > 0 {
 		keep := uint64(serverRetention)
-		if t.DepartedBytes() > mostBytes || x.goneSessions > t.numbers.Sessions {
+		if t.DepartedBytes() > mostBytes || x.goneSessions > t.numbers.Dormant {
 			keep = serverReview
 		}
 		oldest := x.departures.list()[0]

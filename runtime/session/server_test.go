@@ -25,7 +25,7 @@ func numberedRuntime(t *testing.T, n int) address.Address {
 
 func newServer(t *testing.T) *Table {
 	numbers := DefaultNumbers()
-	numbers.Sessions = keptAfterExit
+	numbers.Dormant = keptAfterExit
 	table := New(numberedRuntime(t, 0), 1_800_000_000_000, random.New(1), numbers)
 	table.Serve(serverStub)
 	table.Advance(1)

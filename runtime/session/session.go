@@ -9,6 +9,8 @@ type Session struct {
 	key     Key
 	lastUse uint64
 
+	servesBoth bool // it also takes the messages of the lane's other session that may use the relay; see keyFor
+
 	handshake handshake
 	out       sendHalf
 	in        receiveHalf
@@ -39,7 +41,7 @@ func (s *Session) post(t *Table, m *Message) (reason string) {
 		return reason
 	}
 	s.tx.bulk.bar(direct)
-	if t.now >= s.lastUse+probeAfterIdle {
+	if t.now >= s.lastUse+probeAfterIdle || s.out.peerFull { // the peer may have dropped the session
 		s.suspectRestart()
 	}
 	s.lastUse = t.now

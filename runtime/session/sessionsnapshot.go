@@ -95,6 +95,13 @@ func (t *Table) snapshotSession(c *snapshot.Codec, s *Session) {
 		c.Uint64((*uint64)(&tx.lazy))
 		c.Uint64((*uint64)(&in.ack.lazy))
 	}
+	if c.Since(18) {
+		overLimit := in.overLimit
+		for _, v := range []*bool{&s.servesBoth, &hs.offer.refuseFull, &out.peerFull, &overLimit} {
+			c.Bool(v)
+		}
+		in.setOverLimit(t, overLimit)
+	}
 	out.flows.snapshot(c)
 	tx.snapshotPaths(c)
 	in.snapshot(c, t)

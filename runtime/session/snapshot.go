@@ -26,6 +26,10 @@ func (t *Table) Snapshot(c *snapshot.Codec) {
 	if c.Since(11) {
 		c.Bool(&t.granted)
 	}
+	if c.Since(18) {
+		c.Int(&t.admission.added)
+		c.Uint64(&t.admission.nextSearch)
+	}
 	snapshot.Slice(c, &t.relays, func(r **relay) {
 		if c.Reading() {
 			*r = &relay{}
@@ -76,6 +80,9 @@ func (t *Table) snapshotPeer(c *snapshot.Codec, p *peer) {
 	c.Bool(&p.hadChunks)
 	c.Bool(&p.absent)
 	c.Bool(&p.gone)
+	if c.Since(18) {
+		c.Bool(&p.relayOnly)
+	}
 	c.String(&p.pathReason)
 	if c.Since(11) {
 		p.snapshotRace(c)

@@ -59,6 +59,8 @@ type Table struct {
 	returned   []Action // the slice that Actions returned last, kept for reuse
 
 	socketMovedAt uint64 // see SocketMoved
+	relayOnly     bool   // see SetRelayOnly
+	admission     admission
 	server        serverState
 
 	// Storage that is reused to avoid allocations.
@@ -171,7 +173,7 @@ func (t *Table) id() uint64 {
 // "too-big" or "superseded".
 func (t *Table) Post(url address.Address, key Key, stub uint64, m Message) (reason string) {
 	p := t.peer(url, stub)
-	s := p.session(t, key)
+	s := p.session(t, p.keyFor(t, key))
 	if s == nil {
 		return "too-many"
 	}

@@ -140,7 +140,10 @@ func (s *Session) transmit(t *Table, pt *path, h *frame.Header, pad int, parts [
 	if h.Long {
 		h.Hello.Window = uint64(s.in.receiveWindow(t))
 		h.Hello.Largest = uint64(t.numbers.Largest)
-		h.Hello.Features = frame.FeatureTaken | frame.FeatureAckNow | frame.FeatureAckLater
+		h.Hello.Features = frame.FeatureTaken | frame.FeatureAckNow | frame.FeatureAckLater | frame.FeatureRefuseFull
+		if t.relayOnly {
+			h.Hello.Features |= frame.FeatureRelayOnly
+		}
 	}
 	// Append cannot fail: the largest header is that of a DEF in a long frame, with two addresses and 300 bytes.
 	from := len(t.pooled.heads)

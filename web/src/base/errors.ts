@@ -22,6 +22,7 @@ const texts: Partial<Record<string, string>> = {
   "unsupported-payload": "the receiver cannot read this value",
   "not-encrypted": "one side requires encryption, and the other side or the node does not offer it",
   "pin-mismatch": "the name belongs to another runtime than the one in the pins option",
+  "receiver-full": "the receiver has reached its limit of peers and lanes; try again later",
   "no-peer-connection": "the policy requires a direct connection and there is none",
 };
 

@@ -1,7 +1,7 @@
 import { concat, fromUtf8, utf8, type Bytes } from "./bytes.ts";
 
 const maxHeader = 4096;
-const maxHandle = 4095;
+const maxHandle = 2 ** 19 - 1;
 const noticeHead = 24;
 const pingFlag = 1 << 3;
 

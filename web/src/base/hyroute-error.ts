@@ -21,6 +21,7 @@ export type Code =
   | "no-peer-connection"
   | "not-encrypted" // one side requires encryption, and it is not possible
   | "pin-mismatch" // a pinned name belongs to another runtime
+  | "receiver-full" // the receiver has reached its limit of peers and lanes
   | "deadlock" // listeners are waiting for each other's responses
   | "declined" // the receiver refused a stream
   | "interrupted" // a stream ended before it was complete

@@ -41,6 +41,7 @@ export class Relay {
   protected link: RelaySocket | undefined;
   /** The peer of each outgoing handle. */
   protected readonly receivers = new Map<number, string>();
+  readonly #handles = new Map<string, number>(); // the reverse of `receivers`
   readonly #sources = new Map<number, Source>(); // by incoming handle
 
   constructor(options: RelayOptions) {
@@ -72,12 +73,16 @@ export class Relay {
   detach(): void {
     this.link = undefined;
     this.receivers.clear();
+    this.#handles.clear();
     this.#sources.clear();
   }
 
   /** Defines an outgoing handle. */
   name(handle: number, peer: string): void {
+    const former = this.receivers.get(handle);
+    if (former && this.#handles.get(former) === handle) this.#handles.delete(former);
     this.receivers.set(handle, peer);
+    this.#handles.set(peer, handle);
     this.write(nameEnvelope(handle, peer));
   }
 
@@ -149,6 +154,7 @@ export class Relay {
   }
 
   protected notify(peer: string, reason: number): void {
-    for (const [handle, receiver] of this.receivers) if (receiver === peer) this.notice(handle, reason);
+    const handle = this.#handles.get(peer);
+    if (handle !== undefined) this.notice(handle, reason);
   }
 }

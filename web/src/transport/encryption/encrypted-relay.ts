@@ -16,7 +16,6 @@ import { type Opened, Prekeys } from "./prekeys.ts";
 const offerInterval = 500;
 const rotationCheck = 60_000;
 const rotationRetry = 1000;
-const maxDerived = 16_384;
 const maxDecrypting = 32 * 1024 * 1024;
 const maxPrepared = 64;
 
@@ -110,6 +109,7 @@ export class EncryptedRelay extends Relay {
   override name(handle: number, peer: string): void {
     this.#encryptor?.announced.delete(handle);
     super.name(handle, peer);
+    this.#peers.fitHandles(this.receivers.size);
   }
 
   override transmit(handle: number, frame: OutgoingFrame): void {
@@ -240,7 +240,7 @@ export class EncryptedRelay extends Relay {
 
   #hasTooManyKeys(): boolean {
     const { derived } = this.#prekeys;
-    return derived >= maxDerived || !!this.#storage?.isFull(derived);
+    return derived >= this.#peers.limit || !!this.#storage?.isFull(derived);
   }
 
   // It goes on while there is no socket.

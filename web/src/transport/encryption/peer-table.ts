@@ -2,7 +2,9 @@ import { type Bytes, hex } from "../../base/bytes.ts";
 import type { OutgoingFrame } from "../frame-buffers.ts";
 import type { SendKey } from "./frame-writer.ts";
 
-const maxPeers = 16_384;
+const minLimit = 16_384;
+// Each reconnect of a peer adds a key.
+const keysPerHandle = 4;
 // A peer that returns after it was dropped costs a lookup and a new send key.
 const maxDeparted = 256;
 const maxHeldBytes = 4 * 1024 * 1024;
@@ -62,6 +64,17 @@ export class PeerTable {
   // The latest peers that have left, oldest first. Some may be back.
   readonly #departed = new Set<string>();
   #heldBytes = 0;
+  #limit = minLimit;
+
+  /** The limit on the peers, and on the keys that they derive from one prekey. */
+  get limit(): number {
+    return this.#limit;
+  }
+
+  /** Raises the limit for a runtime that has so many handles, as a backend has one for each client. */
+  fitHandles(count: number): void {
+    this.#limit = Math.max(this.#limit, keysPerHandle * count);
+  }
 
   find(url: string): Peer | undefined {
     return this.#peers.get(url);
@@ -74,7 +87,7 @@ export class PeerTable {
       peer.used = true;
       return peer;
     }
-    if (this.#peers.size >= maxPeers) this.#evict();
+    if (this.#peers.size >= this.#limit) this.#evict();
     peer = new Peer(url);
     this.#peers.set(url, peer);
     return peer;
