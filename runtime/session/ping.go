@@ -220,14 +220,14 @@ func (pt *path) pingMakesRoom(t *Table) bool {
 	return pt.flight.full(t) && !onItsWay
 }
 
-// mayHaveLostNotice reports whether a lone relay that used to answer promptly has left the PING of a timeout
+// mayHaveLostNotice reports whether a lone relay that used to answer promptly has left both chunks and a PING
 // unanswered. A server gets every notice of its node.
 func (pt *path) mayHaveLostNotice(t *Table) bool {
 	if pt.relay == nil || pt.relay.inProcess || pt.srtt > t.numbers.MinRTO || len(pt.pings) == 0 {
 		return false
 	}
 	for _, s := range pt.peer.active() {
-		if s.tx.rto != 0 && s.tx.use[0] == pt && s.tx.use.usesLoneRelay() {
+		if s.unseen() && s.tx.use[0] == pt && s.tx.use.usesLoneRelay() {
 			return true
 		}
 	}
