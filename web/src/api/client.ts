@@ -1,5 +1,6 @@
 import { waitAtMost } from "../base/async.ts";
 import { HyrouteError, type Warning } from "../base/errors.ts";
+import { holdUpWarning } from "../base/hold-up.ts";
 import type { Event } from "../base/lines.ts";
 import type { Message, Reply } from "../base/message.ts";
 import type { RequestOptions, SendOptions, Sent } from "../base/options.ts";
@@ -98,6 +99,7 @@ export class Client {
       loop,
       (from, to, value, reply) => this.send(from, to, value, {}, reply),
       (handover) => this.#route(handover),
+      !!act,
     );
     this.#advice = new AddressAdvice(
       home,
@@ -113,7 +115,9 @@ export class Client {
       sends: this.sender.order,
       paused: () => loop.resting,
       answer: (delivery, refusal) => this.#answer(delivery, refusal),
-      busy: (inbox) => this.#stalls.watch(inbox),
+      busy: (inbox, run) => this.#stalls.watch(inbox, run),
+      backlog: (inbox) => this.#stalls.backlog(inbox),
+      heldUp: ({ address }) => emitter.warnVisibly(holdUpWarning(address, "the listener's concurrency")),
     });
     this.port = new RuntimePort({
       home,

@@ -1,4 +1,6 @@
+import { after } from "../base/clock.ts";
 import { inCurrentZone } from "../base/frameworks.ts";
+import { HoldUpMonitor } from "../base/hold-up.ts";
 import { KeyedQueue } from "../base/keyed-queue.ts";
 import { badOption, concurrencyOf, type ListenOptions } from "../base/options.ts";
 import {
@@ -31,7 +33,11 @@ export interface InboxHooks {
   /** Acknowledges a message, or refuses it for a reason. */
   answer(delivery: Delivery, refusal?: string): void;
   /** A run continues asynchronously. */
-  busy(inbox: Inbox): void;
+  busy(inbox: Inbox, run: Run): void;
+  /** Messages wait for runs. */
+  backlog(inbox: Inbox): void;
+  /** They have waited for one run for seconds. */
+  heldUp(inbox: Inbox): void;
 }
 
 /** Queues the messages of one address and calls its listeners. Unacknowledged messages slow their sender down. */
@@ -50,6 +56,7 @@ export class Inbox {
   #asynchronous = false;
   #newListener = false;
   #draining = false;
+  #holdUp: HoldUpMonitor | undefined;
 
   constructor(address: string, hooks: InboxHooks) {
     this.address = address;
@@ -96,7 +103,7 @@ export class Inbox {
             endRun(this.#loops, run);
             const started = (run = startRun(this, delivery));
             if (this.#loops.push(run) > maxLoops) endRun(this.#loops, this.#loops[0]);
-            this.#hooks.busy(this);
+            this.#hooks.busy(this, run);
             const followed = admitIteration();
             // One microtask later, so that the loop is already awaiting this promise.
             void Promise.resolve().then(() => {
@@ -119,7 +126,7 @@ export class Inbox {
     this.#listeners = [];
     for (const delivery of this.queue.list()) this.#hooks.answer(delivery, "no-listener");
     this.queue.clear();
-    this.#loops.splice(0).forEach(untrackRun);
+    this.#loops.splice(0).forEach(finishRun);
     this.#running.forEach(untrackRun);
     for (const reader of this.#readers.splice(0)) reader();
   }
@@ -139,6 +146,19 @@ export class Inbox {
       }
     }
     this.#draining = false;
+    if (this.queue.size === 0 || this.runs.length === 0 || !this.tracked) return;
+    this.#hooks.backlog(this);
+    this.#holdUp ??= new HoldUpMonitor({ after }, () => this.#blocker(), () => this.#hooks.heldUp(this));
+    this.#holdUp.start();
+  }
+
+  /** The run that queued messages wait for: that of their sender, or else the one that took the last free place. */
+  #blocker(): Run | undefined {
+    const { runs, queue } = this;
+    if (queue.size === 0 || this.#hooks.paused()) return undefined;
+    if (runs === this.#loops) return this.#readers.length === 0 ? runs.at(-1) : undefined;
+    const ofSender = runs.find((run) => queue.waitsFor(run.delivery));
+    return ofSender ?? (runs.length >= this.concurrency ? runs.at(-1) : undefined);
   }
 
   #run(delivery: Delivery): void {
@@ -150,7 +170,7 @@ export class Inbox {
     if (!pending) return this.#finish(delivery, run);
     this.#asynchronous = true;
     if (this.concurrency > 1) this.queue.lock(delivery);
-    if (this.tracked) this.#hooks.busy(this);
+    if (this.tracked) this.#hooks.busy(this, run);
     const done = (): void => {
       this.#finish(delivery, run);
       this.drain();

@@ -227,8 +227,8 @@ export class RuntimePort implements Port {
   }
 
   warn(warning: Warning): void {
-    // Lost data must not go unseen.
-    if (warning.code === "undelivered") this.#options.emitter.warnVisibly(warning);
+    // Lost data and a hanging program must not go unseen.
+    if (warning.code === "undelivered" || warning.code === "slow-handler") this.#options.emitter.warnVisibly(warning);
     else this.#options.emitter.emit("warning", warning);
   }
 

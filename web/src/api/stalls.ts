@@ -1,59 +1,93 @@
-import { deferred, startTimer, type Timer } from "../base/async.ts";
-import type { HyrouteError, Warning } from "../base/errors.ts";
+import { startTimer, type Timer } from "../base/async.ts";
+import type { Warning } from "../base/errors.ts";
 import type { Message } from "../base/message.ts";
 import type { Sent } from "../base/options.ts";
 import type { Outbox, Posted } from "../core/outbox.ts";
-import { type Run, resumeRun } from "../core/run.ts";
+import type { Run } from "../core/run.ts";
 import { CycleDetector } from "./cycles.ts";
+import { DetachedSends } from "./detached.ts";
 import type { Inbox } from "./inbox.ts";
 import { isPending, mayWaitFor, type Pending, surelyWaitsFor } from "./pending.ts";
 import type { Sender } from "./sender.ts";
 
 const checkInterval = 50;
-const replyWaitWithBacklog = 100;
-const replyWait = 1000;
+// How long an answer holds up other messages if resolving it early may do harm.
+const doubtfulWait = 100;
+const senderWait = 1000;
 const probeAfter = 250;
-const maxDetachedPerTarget = 1024;
 const maxGonePeers = 4096;
+const largestMessage = 16 << 20;
+// A listener that only waited for a call has finished so many microtasks after it.
+const microtasksToFinish = 8;
+const resolved = Promise.resolve();
 
 /** Keeps listeners from stalling on their own calls (docs/javascript.md, "Sending from a listener"). */
 export class StallMonitor {
   /** Inboxes that have a run in progress, or had one since the last check. */
   readonly inboxes = new Set<Inbox>();
-  readonly #outbox: Outbox;
-  readonly #warn: (warning: Warning) => void;
-  // By target address, the final results of calls that were resolved early.
-  readonly #detached = new Map<string, Set<Promise<Sent>>>();
-  readonly #gone = new Set<string | undefined>();
+  readonly #detached: DetachedSends;
   readonly #detector: CycleDetector;
+  // The asynchronous runs in progress, by the sender of their message.
+  readonly #runsBySender = new Map<string, Run[]>();
+  // By inbox, the runs whose answers are to be resolved when a message waits.
+  readonly #answering = new WeakMap<Run["inbox"], Set<Run>>();
+  // Inboxes whose listener was seen to await a send that could not be attributed to it.
+  readonly #awaitSends = new WeakSet<Run["inbox"]>();
+  readonly #gone = new Set<string | undefined>();
+  // The sends and requests that were made during some run, but cannot be attributed to one.
+  #unattributed: Pending[] = [];
   #timer: Timer | undefined;
 
   constructor(outbox: Outbox, sender: Sender, warn: (warning: Warning) => void) {
-    this.#outbox = outbox;
+    this.#detached = new DetachedSends(warn);
     this.#detector = new CycleDetector(this, outbox, sender);
-    this.#warn = warn;
   }
 
   /** The final results that are still outstanding. */
   get outstanding(): Promise<Sent>[] {
-    return [...this.#detached.values()].flatMap((results) => [...results]);
+    return this.#detached.outstanding;
   }
 
   /** A run of this inbox continues asynchronously. */
-  watch(inbox: Inbox): void {
+  watch(inbox: Inbox, run: Run): void {
+    const { from } = run.delivery.message;
     this.inboxes.add(inbox);
+    this.#runsBySender.set(from, [...(this.#runsBySender.get(from) ?? []), run]);
+    run.ended = () => {
+      const others = this.#runsBySender.get(from)!.filter((other) => other !== run);
+      if (others.length > 0) this.#runsBySender.set(from, others);
+      else this.#runsBySender.delete(from);
+      this.#answering.get(inbox)?.delete(run);
+    };
+    if (run.calls) this.#answered(run);
     this.#schedule();
   }
 
-  /** A message was posted. A reply to a peer that is gone or already stalled is not waited for at all. */
+  /** A message was posted. */
   posted(posted: Posted): void {
-    if (this.inboxes.size > 0) this.#schedule();
-    if (this.#detached.size + this.#gone.size === 0 || !isPending(posted)) return;
-    const { run, replyTo } = posted.call;
-    if (run) this.#unblock(run, posted, 0);
-    else if (replyTo && (this.#gone.has(replyTo.peer) || this.#detached.has(posted.to))) {
-      for (const other of this.#runs()) if (mayWaitFor(other, posted)) this.#unblock(other, posted, 0);
+    if (!isPending(posted)) return;
+    const { run, code } = posted.call;
+    if (run) this.#record(run, posted);
+    if (this.inboxes.size === 0) return;
+    this.#schedule();
+    if (!run && code === undefined) this.#unattributed.push(posted);
+    if (posted.id !== undefined) return;
+    for (const other of this.#runsBySender.get(posted.to) ?? []) {
+      if (other === run || !mayWaitFor(other, posted)) continue;
+      this.#record(other, posted);
+      if (!surelyWaitsFor(other, posted)) this.#learnFrom(other, posted);
     }
+  }
+
+  /** Messages wait for the runs of this inbox. */
+  backlog(inbox: Run["inbox"]): void {
+    const runs = this.#answering.get(inbox);
+    if (!runs?.size) return;
+    for (const run of runs) {
+      // Two microtasks later, a listener that ignores its answer has finished, and the call keeps its real result.
+      void resolved.then().then(() => this.#unblockAll(run));
+    }
+    runs.clear();
   }
 
   presence(peer: string, live: boolean): void {
@@ -67,35 +101,44 @@ export class StallMonitor {
   }
 
   /** The calls that a run may be waiting for. */
-  callsOf(run: Run, among: Pending[] = this.#pending()): Pending[] {
-    return among.filter((posted) => mayWaitFor(run, posted));
+  callsOf(run: Run, unattributed: Pending[] = this.#unattributed): Pending[] {
+    const possible = run.tracked ? [] : unattributed.filter((posted) => isPending(posted) && mayWaitFor(run, posted));
+    return [...new Set([...recordedCalls(run), ...possible])];
   }
 
-  /** Resolves a send now. The message stays in flight, and a later failure becomes a warning. */
   detach(posted: Pending): void {
-    const { to, call, path } = posted;
-    const { promise: final, resolve, reject } = deferred<Sent>();
-    resumeRun(call.run, posted.resolve, { outcome: "taken", path, final } as never);
-    Object.assign(posted, { resolve, reject });
-    call.detached = true;
-    const results = this.#detached.get(to) ?? new Set();
-    this.#detached.set(to, results.add(final));
-    void final
-      .catch((cause: HyrouteError) => this.#warn({ code: "undelivered", text: cause.message, cause }))
-      .then(() => results.delete(final) && results.size === 0 && this.#detached.delete(to));
+    this.#detached.add(posted);
   }
 
   stop(): void {
     clearTimeout(this.#timer);
     this.inboxes.clear();
+    this.#unattributed = [];
   }
 
-  #runs(): Run[] {
-    return [...this.inboxes].flatMap((inbox) => inbox.runs);
+  #record(run: Run, posted: Pending): void {
+    if (run.done) return;
+    run.calls ??= [];
+    run.calls.push(posted);
+    if (run.ended && isAnswer(run, posted)) this.#answered(run);
   }
 
-  #pending(): Pending[] {
-    return [...this.#outbox.state().posted.values()].filter(isPending);
+  #answered(run: Run): void {
+    const runs = this.#answering.get(run.inbox) ?? new Set();
+    this.#answering.set(run.inbox, runs.add(run));
+    if (run.inbox.queue.size > 0) this.backlog(run.inbox);
+  }
+
+  // A send that the main program made must keep its real result. A run that ends right after the send has awaited it.
+  #learnFrom(run: Run, posted: Pending): void {
+    if (this.#awaitSends.has(run.inbox)) return;
+    const { resolve } = posted;
+    posted.resolve = async (sent) => {
+      resolve(sent);
+      if (run.done) return;
+      for (let i = 0; i < microtasksToFinish; i++) await resolved;
+      if (run.done) this.#awaitSends.add(run.inbox);
+    };
   }
 
   // Polling keeps clocks and timers off the path of each message.
@@ -103,33 +146,79 @@ export class StallMonitor {
     this.#timer ??= startTimer(checkInterval, () => {
       this.#timer = undefined;
       for (const inbox of this.inboxes) if (inbox.runs.length === 0) this.inboxes.delete(inbox);
-      const pending = this.inboxes.size > 0 ? this.#pending() : [];
-      for (const run of this.#runs()) this.#check(run, this.callsOf(run, pending));
+      this.#check([...this.inboxes].flatMap((inbox) => inbox.runs));
     });
   }
 
-  #check(run: Run, calls: Pending[]): void {
+  #check(runs: Run[]): void {
     const now = performance.now();
-    const slow = calls.filter((posted) => {
-      posted.call.waitingSince ??= now;
-      const waited = now - posted.call.waitingSince;
-      this.#unblock(run, posted, waited);
-      return waited >= probeAfter;
-    });
-    if (slow.length > 0 && run.inbox.queue.size > 0) this.#detector.start(run, slow);
-    if (calls.length > 0) this.#schedule();
+    const waited = ({ call }: Pending): number => {
+      call.waitingSince ??= now;
+      return now - call.waitingSince;
+    };
+    const isSlow = (posted: Pending): boolean => waited(posted) >= probeAfter;
+    const oldest = runs.reduce((first, run) => (run.tracked ? first : Math.min(first, run.number)), Infinity);
+    this.#unattributed = this.#unattributed.filter((posted) => isPending(posted) && posted.call.lastRun >= oldest);
+    const slowUnattributed = this.#unattributed.filter(isSlow);
+    for (const run of runs) {
+      const calls = recordedCalls(run);
+      for (const posted of calls) this.#unblock(run, posted, waited(posted));
+      if (calls.length > 0) this.#schedule();
+      if (run.inbox.queue.size === 0) continue;
+      const slow = this.callsOf(run, slowUnattributed).filter(isSlow);
+      if (slow.length > 0) this.#detector.start(run, slow);
+    }
+    if (this.#unattributed.length > 0) this.#schedule();
+  }
+
+  #unblockAll(run: Run): void {
+    if (run.done) return;
+    if (run.inbox.queue.size === 0) {
+      this.#answered(run);
+      return;
+    }
+    for (const posted of recordedCalls(run)) {
+      // The core's next step may reject these, and the listener must learn of that.
+      const settlesAtOnce = posted.call.plain || posted.size > largestMessage;
+      if (!settlesAtOnce) this.#unblock(run, posted, 0);
+    }
   }
 
   #unblock(run: Run, posted: Pending, waited: number): void {
-    const { message, delivery } = run.delivery;
-    if (posted.id !== undefined || posted.to !== message.from || !isPending(posted)) return;
-    const gone = this.#gone.has(message.peer);
-    const stalled = this.#detached.get(posted.to)?.size ?? 0;
-    if (stalled >= maxDetachedPerTarget && !gone) return;
-    // Without a backlog only the message's sender can be held up: it may not listen until its send has resolved.
-    const blocksSender = delivery > 0 && !message.wantsReply && surelyWaitsFor(run, posted);
-    const backlog = run.inbox.queue.size > 0;
-    if (!backlog && !blocksSender) return;
-    if (gone || stalled > 0 || waited >= (backlog ? replyWaitWithBacklog : replyWait)) this.detach(posted);
+    if (!isPending(posted) || !isAnswer(run, posted)) return;
+    const gone = this.#gone.has((posted.call.replyTo ?? run.delivery.message).peer);
+    if (!this.#holdsUp(run, posted, waited, gone)) return;
+    if (!gone && !this.#mayDetach(run, posted, waited)) return;
+    run.hasDetached = true;
+    this.#detached.add(posted);
+    if (!gone) this.#detached.pauseIfFull(posted.to, run.inbox as Inbox);
   }
+
+  #holdsUp(run: Run, posted: Pending, waited: number, gone: boolean): boolean {
+    const { message, delivery } = run.delivery;
+    const sure = surelyWaitsFor(run, posted);
+    if (run.inbox.queue.size > 0) return sure || gone || waited >= doubtfulWait || this.#awaitSends.has(run.inbox);
+    // Without a backlog only the message's sender can be held up: it may not listen until its send has resolved.
+    const blocksSender = sure && delivery > 0 && !message.wantsReply && posted.to === message.from;
+    return blocksSender && (gone || waited >= senderWait || this.#detached.has(posted.to));
+  }
+
+  // A run that streams more than the receiver's queue holds has to wait, or it would lose messages.
+  #mayDetach(run: Run, posted: Pending, waited: number): boolean {
+    const isFinalResponse = (posted.call.code ?? 0) >= 200;
+    if (isFinalResponse || this.#detached.hasRoomAfter(posted)) return true;
+    return !run.hasDetached && (waited >= doubtfulWait || this.#detached.isStuck(posted.to));
+  }
+}
+
+/** Whether a call is a reply, or a send to the sender of the run's message. */
+function isAnswer(run: Run, { id, to, call }: Pending): boolean {
+  return id === undefined && (!!call.replyTo || to === run.delivery.message.from);
+}
+
+/** The pending calls that were recorded for a run. The others are forgotten. */
+function recordedCalls(run: Run): Pending[] {
+  const calls = (run.calls as Posted[] | undefined)?.filter(isPending);
+  run.calls = calls;
+  return calls ?? [];
 }

@@ -7,6 +7,8 @@ export class KeyedQueue<T> {
   readonly #locked = new Map<unknown, T[]>();
   // Items that inherited the lock of their key.
   #unblocked: T[] = [];
+  // By paused key, its first item once that has come up. That item holds the key's lock.
+  readonly #paused = new Map<unknown, T | undefined>();
 
   constructor(keyOf: (item: T) => unknown) {
     this.#keyOf = keyOf;
@@ -19,16 +21,30 @@ export class KeyedQueue<T> {
 
   /** Removes the next item whose key is free. Call `finish` when it has been handled. */
   take(): T | undefined {
-    let item = this.#unblocked.shift();
-    while (!item) {
-      const next = this.#items.shift();
-      if (!next) return undefined;
-      const passed = this.#locked.size > 0 && this.#locked.get(this.#keyOf(next));
-      if (passed) passed.push(next);
-      else item = next;
+    let item = this.#nextUnlocked();
+    while (item && this.#paused.size > 0 && this.#paused.has(this.#keyOf(item))) {
+      this.lock(item);
+      this.#paused.set(this.#keyOf(item), item);
+      item = this.#nextUnlocked();
     }
-    this.size--;
+    if (item) this.size--;
     return item;
+  }
+
+  /** Passes over the items with this key until `resume`. */
+  pause(key: unknown): void {
+    if (!this.#paused.has(key)) this.#paused.set(key, undefined);
+  }
+
+  resume(key: unknown): void {
+    const first = this.#paused.get(key);
+    this.#paused.delete(key);
+    if (first) this.#unblocked.push(first);
+  }
+
+  /** Whether items were passed over because of a taken item's lock. */
+  waitsFor(item: T): boolean {
+    return !!this.#locked.get(this.#keyOf(item))?.length;
   }
 
   /** Locks the key of a taken item. Needed only if `take` may be called before the item is finished. */
@@ -47,7 +63,8 @@ export class KeyedQueue<T> {
 
   /** All queued items. */
   list(): T[] {
-    return this.#unblocked.concat(...this.#locked.values(), this.#items);
+    const paused = [...this.#paused.values()].filter((item) => item !== undefined);
+    return this.#unblocked.concat(paused, ...this.#locked.values(), this.#items);
   }
 
   clear(): void {
@@ -55,5 +72,18 @@ export class KeyedQueue<T> {
     this.#items = [];
     this.#unblocked = [];
     this.#locked.clear();
+    this.#paused.clear();
+  }
+
+  #nextUnlocked(): T | undefined {
+    let item = this.#unblocked.shift();
+    while (!item) {
+      const next = this.#items.shift();
+      if (!next) return undefined;
+      const passed = this.#locked.size > 0 && this.#locked.get(this.#keyOf(next));
+      if (passed) passed.push(next);
+      else item = next;
+    }
+    return item;
   }
 }

@@ -20,9 +20,11 @@ export class Dispatcher {
   readonly #reply: SendReply;
   readonly #handOver: (handover: Handover) => void;
   readonly #queue: (Handover | (() => void))[] = [];
+  readonly #savesState: boolean;
   #flushing = false;
 
-  constructor(loop: Loop, reply: SendReply, handOver: (handover: Handover) => void) {
+  constructor(loop: Loop, reply: SendReply, handOver: (handover: Handover) => void, savesState: boolean) {
+    this.#savesState = savesState;
     this.#loop = loop;
     this.#reply = reply;
     this.#handOver = handOver;
@@ -36,9 +38,22 @@ export class Dispatcher {
   /** A message without readable content is refused. */
   receive(arrival: Arrival, content: Content | undefined): void {
     const { delivery, at } = arrival;
-    if (content)
-      this.#queue.push({ message: new Message(arrival, content, this.#reply), delivery, id: content.id, at });
-    else this.answer({ delivery }, "unsupported-payload");
+    if (!content) {
+      this.answer({ delivery }, "unsupported-payload");
+      return;
+    }
+    // A final response tells the requester all that the acknowledgement would, so one frame carries both. With saved
+    // state the acknowledgement must wait: the next run gets a message again whose listener had not finished.
+    const acknowledges = content.id !== undefined && !this.#savesState;
+    const reply: SendReply = !acknowledges
+      ? this.#reply
+      : (from, to, value, options) => {
+          const sent = this.#reply(from, to, value, options);
+          if (handover.message.answered) this.answer(handover);
+          return sent;
+        };
+    const handover: Handover = { message: new Message(arrival, content, reply), delivery, id: content.id, at };
+    this.#queue.push(handover);
   }
 
   /** Acknowledges or refuses a delivery. Only the first answer counts. */

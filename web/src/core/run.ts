@@ -25,6 +25,12 @@ export interface Run {
   /** Every call that this run makes is attributed to it, whatever it awaited before. */
   tracked: boolean;
   done: boolean;
+  /** The outbox's records of its calls, and of the answers to its sender that it may have made. */
+  calls: object[] | undefined;
+  /** One of its answers was resolved early. */
+  hasDetached: boolean;
+  /** Called when it is done. Present once it continues asynchronously. */
+  ended: (() => void) | undefined;
 }
 
 // The store is a run's number: a timer or socket that a listener creates keeps it alive, and must not keep the runtime.
@@ -85,11 +91,24 @@ const trackedRuns = new Map<number, Run>();
 export let lastRun = 0;
 
 export function startRun(inbox: Inbox, delivery: Delivery): Run {
-  return { inbox, delivery, number: ++lastRun, tracked: false, done: false };
+  lastRun++;
+  return {
+    inbox,
+    delivery,
+    number: lastRun,
+    tracked: false,
+    done: false,
+    calls: undefined,
+    hasDetached: false,
+    ended: undefined,
+  };
 }
 
 export function finishRun(run: Run): void {
+  if (run.done) return;
   run.done = true;
+  run.calls = undefined;
+  run.ended?.();
   untrackRun(run);
 }
 

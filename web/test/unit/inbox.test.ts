@@ -16,6 +16,8 @@ function inbox() {
     paused: () => rest.now,
     answer: ({ delivery }, refusal) => taken.push(refusal ?? delivery),
     busy() {},
+    backlog() {},
+    heldUp() {},
   });
   const push = (value: number) => box.push({ message: message(value), delivery: value });
   return { box, push, taken, failed, rest };

@@ -1,6 +1,7 @@
 import { deferred } from "../../base/async.ts";
 import { type HyrouteError, messageOf } from "../../base/errors.ts";
 import { inCurrentZone } from "../../base/frameworks.ts";
+import { HoldUpMonitor, holdUpWarning } from "../../base/hold-up.ts";
 import { KeyedQueue } from "../../base/keyed-queue.ts";
 import { concurrencyOf } from "../../base/options.ts";
 import { report } from "../../base/report.ts";
@@ -63,6 +64,7 @@ export class QueueConsumer {
   readonly #idle = deferred();
   readonly #withdrawal = new AbortController();
   readonly #seen: SeenDeliveries;
+  readonly #holdUp: HoldUpMonitor;
   #workers = 0;
   // The unfinished deliveries that the session has acknowledged.
   #acknowledged = 0;
@@ -89,6 +91,11 @@ export class QueueConsumer {
     this.#durable = durable;
     this.#concurrency = concurrencyOf(options) ?? 1;
     this.#leased = !!durable || /^(?:temp-)?queue:|::/.test(at);
+    this.#holdUp = new HoldUpMonitor(
+      port,
+      () => (this.#prefetched.size > 0 ? [...this.#handling].at(-1) : undefined),
+      () => port.warn(holdUpWarning(at, "the subscriber's concurrency")),
+    );
     const concurrency = Math.min(this.#concurrency, maxCredit);
     const credit = options.credit ?? (concurrency > defaultCredit ? concurrency : undefined);
     const receipts = !this.#leased && concurrency === 1;
@@ -224,7 +231,9 @@ export class QueueConsumer {
     if (!job.receipt) this.#acknowledged++;
     this.#prefetched.push({ job, renewals: this.#lease.requested, handled });
     if (this.#workers < this.#concurrency) this.#worked = this.#work();
+    // Jobs under a lease may take long, and other consumers can take those that wait.
     if (this.#leased) this.#renewals.schedule();
+    else if (this.#prefetched.size > 0) this.#holdUp.start();
     return true;
   }
 

@@ -2,6 +2,7 @@ import { type Deferred, deferred, inMicrotask } from "../../base/async.ts";
 import { type Bytes, fromUtf8, utf8 } from "../../base/bytes.ts";
 import { decode as decodeCbor } from "../../base/cbor.ts";
 import { inCurrentZone } from "../../base/frameworks.ts";
+import { HoldUpMonitor, holdUpWarning } from "../../base/hold-up.ts";
 import type { Path } from "../../base/lines.ts";
 import { report } from "../../base/report.ts";
 import { formBytes, formCbor, formText } from "../../base/value.ts";
@@ -59,6 +60,9 @@ export class EventQueue {
   readonly #latest = new Map<string, Item>();
   // Present once a leave event has waited for a message handler.
   #lateHandler: Deferred<void> | undefined;
+  // The promises of the message handlers that are running.
+  #handling: Promise<unknown>[] | undefined;
+  readonly #holdUp: HoldUpMonitor;
   #bytes = 0;
   // The numbers of the last item, and of the last one that a message handler got.
   #pushed = 0;
@@ -69,6 +73,11 @@ export class EventQueue {
   constructor(port: Port, label: string) {
     this.#label = label;
     this.#port = port;
+    this.#holdUp = new HoldUpMonitor(
+      port,
+      () => (this.#messagesWait ? this.#handling : undefined),
+      () => port.warn(holdUpWarning(label)),
+    );
   }
 
   /** Events wait, or a handler is running. */
@@ -157,6 +166,13 @@ export class EventQueue {
     return !!this.#handlers.message?.length;
   }
 
+  get #messagesWait(): boolean {
+    for (const items of [this.#unread, this.#items]) {
+      for (const item of items) if (item.name === "message" && item.reader.more) return true;
+    }
+    return false;
+  }
+
   #add(item: Item): void {
     if (this.#closed) return;
     if (this.#bytes > maxBacklog) {
@@ -167,6 +183,7 @@ export class EventQueue {
     if (item.slot) this.#replace(item.slot, item);
     this.#items.add(item);
     this.#bytes += item.size;
+    if (this.#handling) this.#holdUp.start();
     this.schedule();
   }
 
@@ -207,7 +224,11 @@ export class EventQueue {
           while (item.reader.more && this.#reading && items.has(item)) {
             this.#taken = item.number;
             const pending = this.#deliver(item);
-            if (pending) await Promise.all(pending);
+            if (!pending) continue;
+            this.#handling = pending;
+            if (item.reader.more || this.#items.size + this.#unread.size > 1) this.#holdUp.start();
+            await Promise.all(pending);
+            this.#handling = undefined;
           }
           if (!item.reader.more) this.#remove(item);
           else if (this.#items.delete(item)) this.#unread.add(item);
