@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// stallTime is how long a call blocks before the runtime checks whether it holds up a listener, and the interval of
-// further checks.
+// stallTime is the interval at which the runtime checks a call that blocks a listener. An answer is also checked as soon
+// as a message waits behind it.
 const stallTime = 100 * time.Millisecond
 
 // A call is a send, reply or request that a listener is blocked in.
@@ -34,16 +34,21 @@ type call struct {
 func (s *Sent) block(ctx context.Context, onProgress func(*Message)) (Receipt, error) {
 	r := s.runtime
 	done := s.Done()
-	delay := r.loop.stalls.firstCheckDelay(s.posted.reply)
-	timer := time.NewTimer(delay)
+	timer := time.NewTimer(stallTime)
 	defer timer.Stop()
-	var c *call
+	var released, progressed chan struct{}
+	c := s.newAnswerCall()
+	if c != nil {
+		released = c.released
+		defer c.worker.mailbox.unwatchAnswer(c)
+		c.watchBacklog()
+	}
+	checked := false
 	defer func() {
-		if c != nil {
+		if checked {
 			r.inbox.put(callEnded{c})
 		}
 	}()
-	var released, progressed chan struct{}
 	if onProgress != nil {
 		progressed = s.posted.progress.ready
 		defer s.posted.progress.drain(onProgress)
@@ -66,15 +71,15 @@ func (s *Sent) block(ctx context.Context, onProgress func(*Message)) (Receipt, e
 		case <-timer.C:
 		}
 		if c == nil {
-			c = s.newCall(time.Now().Add(-delay))
+			c = s.newCall(time.Now().Add(-stallTime))
 			if c == nil {
 				continue // the caller is not a listener, so the timer stays off
 			}
 			released = c.released
 		}
+		checked = true
 		r.inbox.put(c)
-		delay = min(2*delay+time.Millisecond, stallTime)
-		timer.Reset(delay)
+		timer.Reset(stallTime)
 	}
 }
 
@@ -87,6 +92,60 @@ func (s *Sent) newCall(since time.Time) *call {
 	return &call{posted: s.posted, worker: w, handling: m, sure: sure, since: since, released: make(chan struct{})}
 }
 
+// newAnswerCall returns nil unless the caller is a listener that waits for an answer of its own.
+func (s *Sent) newAnswerCall() *call {
+	p := s.posted
+	if p.request != 0 || !p.reply && !s.runtime.workers.senders.mayHave(p.to.String()) {
+		return nil
+	}
+	c := s.newCall(time.Now())
+	if c == nil || !c.answers() {
+		return nil
+	}
+	return c
+}
+
+// answers reports whether the listener itself waits for a reply, or for a send to the sender of its message.
+func (c *call) answers() bool {
+	p := c.posted
+	return c.sure && p.request == 0 && (p.reply || !c.worker.manual && p.to.String() == c.handling.From)
+}
+
+// watchBacklog has the loop check an answer as soon as messages wait for its listener.
+func (c *call) watchBacklog() {
+	heldUp := c.worker.mailbox.watchAnswer(c)
+	if heldUp {
+		c.posted.sent.runtime.inbox.put(answerHoldsUp{c})
+	}
+}
+
+// answerHoldsUp tells the loop that messages wait for a listener that is blocked in an answer.
+type answerHoldsUp struct{ call *call }
+
+func (in answerHoldsUp) apply(l *loop) {
+	c := in.call
+	current, _ := c.worker.mailbox.state(c.worker)
+	if !c.blocked() || current != c.handling {
+		return
+	}
+	if len(l.events) > 0 { // the core may be about to reject the answer, and the listener must learn of that
+		l.runtime.inbox.put(task(in.release))
+		return
+	}
+	in.release(l)
+}
+
+func (in answerHoldsUp) release(l *loop) {
+	c := in.call
+	if !c.blocked() {
+		return
+	}
+	due := l.stalls.due(l, c, true)
+	if due {
+		l.stalls.release(l, c)
+	}
+}
+
 // apply is the periodic check of a blocked call. It releases the call early, or else watches it for deadlocks.
 func (c *call) apply(l *loop) {
 	current, backlog := c.worker.mailbox.state(c.worker)
@@ -95,7 +154,7 @@ func (c *call) apply(l *loop) {
 	}
 	due := l.stalls.due(l, c, backlog)
 	if due {
-		l.stalls.release(c)
+		l.stalls.release(l, c)
 	} else {
 		l.deadlocks.watch(l, c, backlog)
 	}

@@ -183,7 +183,7 @@ func (d *deadlocks) resolve(l *loop, c *call, hops []hop, ttl int) {
 		d.forward(l, c, hops[1:], ttl)
 	case c.posted.request == 0:
 		if victim.Sure || old {
-			l.stalls.release(c)
+			l.stalls.release(l, c)
 		}
 	case old && !slices.ContainsFunc(hops, func(h hop) bool { return !h.Sure }):
 		l.outbox.abandon(c.posted, found.asError(nil))

@@ -58,7 +58,7 @@ func TestWaitCycles(t *testing.T) {
 		reader         string
 		ends           time.Duration
 	}{
-		{1, 0, "Listen", stallTime}, // a send to the sender of the handled message needs no probe
+		{1, 0, "Listen", 0}, // a send to the sender of the handled message needs no probe
 		{2, 0, "Receive", firstProbe}, {3, 0, "Listen", firstProbe}, {3, 2, "Listen", firstProbe},
 		{1, 1, "Receive", breakingProbe}, {2, 2, "Listen", breakingProbe}, {4, 4, "Listen", breakingProbe},
 	} {

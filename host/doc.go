@@ -27,5 +27,5 @@
 //
 // Messages go from the loop to the listeners through each endpoint's mailbox. The mailbox has its own mutex, as do the
 // other types that are shared with the loop, such as Sent, nodeTable and watchers. The lock order on the receiving side
-// is receiver.mu, workerTable.mu, mailbox.mu. docs/internals/runtime.md lists the loop's parts.
+// is receiver.mu, workerTable.mu, mailbox.mu, inbox.mu. docs/internals/runtime.md lists the loop's parts.
 package host

@@ -5,7 +5,9 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/engine"
 )
@@ -44,8 +46,22 @@ func newEndpoint(r *Runtime, a address.Address) *Endpoint {
 	e := &Endpoint{runtime: r, closed: make(chan struct{}), registrationKnown: make(chan struct{})}
 	e.address.Store(&a)
 	e.mailbox.ready = make(chan struct{}, 1)
+	e.mailbox.senders = &r.workers.senders
+	if !r.options.inNode {
+		e.mailbox.holdUp = &layer.HoldUpMonitor{After: afterFunc, Blocker: e.mailbox.blocker, Warn: e.warnOfHoldUp}
+	}
 	e.receiver.worker = worker{mailbox: &e.mailbox, manual: true}
 	return e
+}
+
+func afterFunc(delay time.Duration, callback func()) (stop func()) {
+	timer := time.AfterFunc(delay, callback)
+	return func() { timer.Stop() }
+}
+
+func (e *Endpoint) warnOfHoldUp() {
+	warning := layer.HeldUp{Subject: e.Address(), Option: "ListenOptions.Concurrency"}
+	e.runtime.watchers.warnVisibly(warning.Error())
 }
 
 func (e *Endpoint) at() address.Address { return *e.address.Load() }
@@ -105,6 +121,7 @@ func (in unregisterInput) apply(l *loop) {
 		return
 	}
 	e.acknowledgeHeld(l)
+	l.endpoints.sendHeldAcks()
 	l.tell(&engine.EndpointUnregistered{Address: e.at()})
 	l.endpoints.remove(e)
 }
@@ -180,7 +197,11 @@ func (e *Endpoint) acknowledge(m *Message) {
 		return
 	}
 	if e.runtime.options.Store == "" {
-		e.runtime.inbox.putDeferred((*ackMessage)(m))
+		if e.holdsAck(m) {
+			e.runtime.inbox.putDeferred((*requestBegun)(m))
+		} else {
+			e.runtime.inbox.putDeferred((*ackMessage)(m))
+		}
 		return
 	}
 	stored := make(chan struct{})

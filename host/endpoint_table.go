@@ -17,6 +17,7 @@ type endpointTable struct {
 	loop      *loop
 	byAddress map[address.Address]*Endpoint
 	warned    map[address.Address]bool
+	acks      heldAcks
 }
 
 func newEndpointTable(l *loop) *endpointTable {
@@ -54,6 +55,13 @@ func (t *endpointTable) register(e *Endpoint) *Error {
 	}
 	return nil
 }
+
+func (t *endpointTable) holdAck(m *Message) { t.acks.add(m) }
+
+func (t *endpointTable) endTurn() { t.acks.endTurn(t.loop) }
+
+// sendHeldAcks precedes the end of an endpoint or the runtime, when the core refuses the unacknowledged messages.
+func (t *endpointTable) sendHeldAcks() { t.acks.sendAll(t.loop) }
 
 // remove closes an endpoint and refuses the messages that are waiting for it.
 func (t *endpointTable) remove(e *Endpoint) {

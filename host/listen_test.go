@@ -10,8 +10,7 @@ import (
 )
 
 func TestRequesterThatLeftHoldsUpNobody(t *testing.T) {
-	// A large reply is released only at the second check, once a query has shown that its receiver is gone.
-	for size, checks := range map[int]int{1: 1, 2 * maxReleasedBytes: 2} {
+	for _, size := range []int{1, 2 * maxReleasedBytes} {
 		synctest.Test(t, func(t *testing.T) {
 			n, ctx := startMemoryNode(t), testContext(t)
 			server, leaver, other := n.ready(t, Options{}), n.ready(t, Options{}), n.ready(t, Options{})
@@ -24,9 +23,7 @@ func TestRequesterThatLeftHoldsUpNobody(t *testing.T) {
 			start := time.Now()
 			_, err := other.Request(ctx, server.Address(), "x")
 			check(t, err)
-			if took := time.Since(start); int(took/stallTime) != checks {
-				t.Errorf("three replies of %d bytes took %v, want %d checks", size, took, checks)
-			}
+			wantElapsedWithAck(t, start, 0)
 		})
 	}
 }
@@ -53,7 +50,7 @@ func TestEarlyResultIsFollowedByTheRealOne(t *testing.T) {
 		synctest.Wait()
 		check(t, client.Send(ctx, server.Address(), "second"))
 		reply := next(t, replies)
-		wantElapsed(t, start, stallTime)
+		wantElapsedWithAck(t, start, 0)
 
 		_, err = server.Post(Draft{To: deaf.Address(), Value: "not from a listener", Deadline: 3 * stallTime}).Result()
 		wantError(t, err, Expired)

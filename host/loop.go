@@ -109,6 +109,7 @@ func (l *loop) turn() {
 		in.apply(l)
 	}
 	clear(l.batch)
+	l.endpoints.endTurn()
 	l.steps()
 	if l.phase == graceEnded || l.phase == closing && l.outbox.waiting == 0 {
 		l.finishClosing()
@@ -237,6 +238,7 @@ func (l *loop) finishClosing() {
 		l.saveAndStop()
 		return
 	}
+	l.endpoints.sendHeldAcks()
 	l.tell(&engine.Closing{})
 	for turns := 0; len(l.events) > 0 && turns < 8 && l.phase != stopped; turns++ {
 		l.step()

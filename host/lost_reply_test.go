@@ -16,7 +16,7 @@ func TestQueueSendIsRepeatedWhenItsReplyIsLost(t *testing.T) {
 		checkLostReply(t, host.Recheck, 2502*time.Millisecond) // a probe after 2 s and two round trips, and a pause
 	})
 	t.Run("without one", func(t *testing.T) {
-		checkLostReply(t, func(*host.Runtime) {}, 15502*time.Millisecond) // the wait for an answer, and a pause
+		checkLostReply(t, func(*host.Runtime) {}, 15518*time.Millisecond) // a held ack, the wait for an answer, a pause
 	})
 }
 

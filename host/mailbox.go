@@ -3,22 +3,32 @@ package host
 import (
 	"slices"
 	"sync"
+
+	"github.com/hyroute/hyroute/host/internal/layer"
 )
 
 // mailbox holds the messages of one endpoint until a worker takes them.
 type mailbox struct {
-	ready chan struct{} // holds a token when a worker should look for a message
+	ready   chan struct{} // holds a token when a worker should look for a message
+	senders *senderFilter // the runtime's
 
 	mu      sync.Mutex // guards the fields below, and each worker's message
 	queue   []*Message
 	popped  int // how many messages at the front of queue were already taken
 	workers []*worker
+	busy    int    // how many workers have a message
+	begun   uint64 // how many messages workers have taken
+
+	answers    map[*call]struct{}    // see watchAnswer
+	holdUp     *layer.HoldUpMonitor  // nil at the endpoints of layers and nodes
+	paused     map[string][]*Message // by paused sender, the messages that were passed over
+	passedOver int                   // messages in paused
 
 	// With concurrency, only one message per key is in queue or being handled. The others wait in behind, which has an
 	// entry, possibly empty, for each such key.
 	key    func(*Message) string // nil without concurrency; messages with the empty key are unordered
 	behind map[string][]*Message
-	count  int // messages in queue and behind
+	count  int // messages in queue, behind and paused
 }
 
 // orderBy makes messages with the same key run one at a time, however many workers there are.
@@ -44,6 +54,7 @@ func (mb *mailbox) push(messages []*Message) {
 	} else {
 		mb.sort(messages)
 	}
+	mb.noteBacklog()
 	mb.mu.Unlock()
 	mb.wake()
 }
@@ -91,13 +102,16 @@ func (mb *mailbox) pop(w *worker) *Message {
 	mb.mu.Lock()
 	defer mb.mu.Unlock()
 	mb.finish(w)
-	if mb.popped == len(mb.queue) {
+	w.message = mb.takeUnpaused()
+	if w.message == nil {
 		return nil
 	}
-	w.message = mb.queue[mb.popped]
-	mb.queue[mb.popped] = nil
 	mb.count--
-	mb.popped++
+	mb.busy++
+	mb.begun++
+	w.began = mb.begun
+	w.sender = mb.senders.add(w.message.From)
+	mb.noteBacklog()
 	if mb.popped == len(mb.queue) {
 		mb.queue = mb.queue[:0]
 		mb.popped = 0
@@ -112,7 +126,12 @@ func (mb *mailbox) pop(w *worker) *Message {
 func (mb *mailbox) finish(w *worker) {
 	m := w.message
 	w.message = nil
-	if m == nil || m.key == "" {
+	if m == nil {
+		return
+	}
+	mb.busy--
+	w.sender.Add(-1)
+	if m.key == "" {
 		return
 	}
 	if others := mb.behind[m.key]; len(others) > 0 {
@@ -140,6 +159,13 @@ func (mb *mailbox) leave(w *worker) {
 
 // waiting yields all messages that no worker has taken. The caller holds mu.
 func (mb *mailbox) waiting(yield func(*Message) bool) {
+	for _, passed := range mb.paused {
+		for _, m := range passed {
+			if !yield(m) {
+				return
+			}
+		}
+	}
 	for _, m := range mb.queue[mb.popped:] {
 		if !yield(m) {
 			return
@@ -162,6 +188,8 @@ func (mb *mailbox) drain() []*Message {
 	mb.queue = nil
 	mb.popped = 0
 	mb.count = 0
+	mb.passedOver = 0
+	clear(mb.paused)
 	clear(mb.behind)
 	for _, w := range mb.workers {
 		if w.message != nil && w.message.key != "" {
@@ -175,7 +203,7 @@ func (mb *mailbox) drain() []*Message {
 func (mb *mailbox) state(w *worker) (current *Message, backlog bool) {
 	mb.mu.Lock()
 	defer mb.mu.Unlock()
-	return w.message, mb.count > 0
+	return w.message, mb.count > mb.passedOver
 }
 
 // blockage describes which running listener calls keep a message from being acknowledged or answered.

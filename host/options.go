@@ -89,6 +89,8 @@ type Options struct {
 
 	// open, if set, creates the core. Tests use it to supply their own.
 	open func(engine.Config) (machine.Machine, []engine.Effect, error)
+
+	inNode bool // the runtime is part of a node
 }
 
 // newCore starts a new core, and returns it with its initial effects.

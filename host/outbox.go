@@ -55,6 +55,10 @@ func (in postInput) apply(l *loop) {
 	default:
 		l.outbox.post(p)
 	}
+	if p.ends != nil {
+		p.ends.sendHeldAck(l)
+		p.ends = nil
+	}
 }
 
 // addRestored adds a message that was restored from the store.

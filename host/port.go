@@ -121,6 +121,9 @@ func (p *port) Open(address string) (layer.Endpoint, error) {
 	if err != nil {
 		return nil, layerError(err)
 	}
+	e.mailbox.mu.Lock()
+	e.mailbox.holdUp = nil // the layer knows whether its handlers may take long
+	e.mailbox.mu.Unlock()
 	return portEndpoint{e}, nil
 }
 
@@ -212,6 +215,10 @@ func (p *port) After(delay time.Duration, callback func()) (stop func()) {
 }
 
 func (p *port) Warn(problem error) {
+	if _, ok := problem.(*layer.HeldUp); ok {
+		p.runtime.watchers.warnVisibly(problem.Error())
+		return
+	}
 	if missed, ok := problem.(*queues.Missed); ok {
 		p.runtime.watchers.notify(Missed{Topic: missed.Topic})
 	}

@@ -220,6 +220,7 @@ func (r *Room) SetState(ctx context.Context, state any) error {
 // so a second loop continues where the first stopped.
 func (r *Room) Events(ctx context.Context) iter.Seq[RoomEvent] {
 	return func(yield func(RoomEvent) bool) {
+		defer r.membership.StopReading()
 		for e, ok := r.membership.Next(ctx); ok && yield(roomEventOf(&e)); e, ok = r.membership.Next(ctx) {
 		}
 	}

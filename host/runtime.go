@@ -80,6 +80,7 @@ func Connect(ctx context.Context, nodeURL string, o Options) (*Runtime, error) {
 		o.Clock = time.Now
 	}
 	if hooks := serving.From(ctx); hooks != nil {
+		o.inNode = true
 		core := &serverCore{hooks: hooks}
 		o.open = core.open
 	}

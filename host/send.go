@@ -215,17 +215,20 @@ func milliseconds(d time.Duration) uint64 {
 type posted struct {
 	content      []byte // the encoded message; nil once the core has released it
 	event        engine.MessagePosted
-	request      uint64    // the request ID; 0 if the message is not a request
-	progress     *progress // provisional responses; nil without Draft.Progress
+	to           address.Address // event.To as the sender gave it, which other goroutines may read
+	request      uint64          // the request ID; 0 if the message is not a request
+	progress     *progress       // provisional responses; nil without Draft.Progress
 	sent         Sent
 	start        time.Time
 	path         Path
 	maybeSent    bool  // at least part of the message may have left this runtime
 	fault        error // why the message cannot be sent on the route that the core chose
 	settled      bool
-	storedClosed bool   // sent.stored has been closed
-	reply        bool   // made by Message.Reply
-	stall        *stall // set if the sender's wait ended early; see stalls
+	storedClosed bool     // sent.stored has been closed
+	reply        bool     // made by Message.Reply
+	ends         *Message // the request of a final response, until the loop has the response
+	final        bool     // a final response
+	stall        *stall   // set if the sender's wait ended early; see stalls
 	watcher      *postWatcher
 	left         func(whole bool) // see delivery.Options.Left
 	leftBytes    int              // the bytes of which left has been told
@@ -339,6 +342,7 @@ func (r *Runtime) write(d Draft, p *posted, kind func(*message.Content, *posted)
 			}
 		}
 	}
+	p.to = e.To
 	var c message.Content
 	if c.Form, c.Body, err = r.encode(d.Value); err != nil {
 		return err

@@ -1,18 +1,29 @@
 package host
 
 import (
-	"sync/atomic"
+	"slices"
 	"time"
 
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// These constants limit the messages to one connected receiver whose calls have returned early. Beyond the limits,
-// listeners block again, which preserves back-pressure.
+// With more than this in flight to a receiver after early returns, its own messages wait, so that listeners add nothing
+// for it.
 const (
-	maxReleased      = 1024
-	maxReleasedBytes = 1 << 20
+	pauseMessages = 1024
+	pauseBytes    = 1 << 20
 )
+
+// Up to these limits, the core's queue for a receiver has room for one more message of maxReleasedSize. A listener that
+// streams more to a connected receiver blocks again, or it would lose messages.
+const (
+	maxReleased      = 16000
+	maxReleasedBytes = 3 << 20
+	maxReleasedSize  = 1 << 20
+)
+
+// stuckAfter is how long a paused receiver may take none of its sends before its own messages are handled anyway.
+const stuckAfter = time.Second
 
 // maxOffline bounds the set of peers known to be offline.
 const maxOffline = 16384
@@ -22,7 +33,6 @@ const maxOffline = 16384
 // stalls.
 type stalls struct {
 	receivers map[address.Address]*stall
-	count     atomic.Int32    // len(receivers), for other goroutines
 	offline   map[string]bool // by runtime URL
 }
 
@@ -32,43 +42,74 @@ type stall struct {
 	messages, bytes int
 	// gone is true if the receiver is offline or unknown. The limits on released messages then do not apply.
 	gone bool
-}
 
-// firstCheckDelay returns how long a call blocks before the loop first checks it. Any goroutine may call it.
-func (s *stalls) firstCheckDelay(reply bool) time.Duration {
-	switch {
-	case s.count.Load() == 0:
-		return stallTime
-	case reply:
-		return 0
-	}
-	return time.Millisecond
+	paused []*mailbox // those that hold back the receiver's own messages
+	// hasSends is true if some messages are no responses. Those wait for the receiver's listener, which may in turn wait
+	// for the messages that are held back. timer ends that wait, and sets stuck.
+	hasSends bool
+	timer    *time.Timer
+	stuck    bool
 }
 
 // due reports whether the blocked call c should return early. backlog says whether messages are waiting for the
 // listener that made the call.
 func (s *stalls) due(l *loop, c *call, backlog bool) bool {
 	p := c.posted
-	waited := time.Since(c.since)
-	answers := p.reply || !c.worker.manual && p.event.To.String() == c.handling.From
 	// With a store, a sender may be waiting for this listener to return before it reads the reply.
-	holdsSender := !c.handling.WantsReply() && c.handling.senderWaits() && waited >= time.Second
-	if !c.sure || p.request != 0 || !answers || !backlog && !holdsSender {
+	holdsSender := !c.handling.WantsReply() && c.handling.senderWaits() && time.Since(c.since) >= time.Second
+	if !c.answers() || !backlog && !holdsSender {
 		return false
 	}
 	stalled := s.receivers[p.event.To]
 	if stalled == nil {
-		// The wait shrinks as more peers stall. Otherwise, many peers that leave together would cost stallTime each.
-		if waited < stallTime/time.Duration(1+len(s.receivers)) {
-			return false
-		}
 		stalled = &stall{}
 	}
-	if stalled.gone || stalled.messages < maxReleased && stalled.bytes+p.event.Size <= maxReleasedBytes {
+	firstAnswer := !c.handling.releasedAnswer
+	if p.final || stalled.gone || stalled.hasRoomAfter(p) || stalled.stuck && firstAnswer {
 		return true
 	}
 	stalled.gone = s.receiverGone(l, c)
 	return stalled.gone
+}
+
+func (s *stall) hasRoomAfter(p *posted) bool {
+	return p.event.Size <= maxReleasedSize && s.messages < maxReleased && s.bytes+p.event.Size <= maxReleasedBytes
+}
+
+func (s *stall) full() bool { return s.messages >= pauseMessages || s.bytes > pauseBytes }
+
+// pause has a mailbox hold back the receiver's own messages.
+func (s *stall) pause(l *loop, mb *mailbox) {
+	if !slices.Contains(s.paused, mb) {
+		s.paused = append(s.paused, mb)
+		mb.pause(s.to.String())
+	}
+	if s.hasSends && s.timer == nil {
+		s.startTimer(l)
+	}
+}
+
+func (s *stall) startTimer(l *loop) {
+	var timer *time.Timer
+	expire := func(*loop) {
+		if s.timer == timer {
+			s.stuck = true
+			s.resume()
+		}
+	}
+	timer = time.AfterFunc(stuckAfter, func() { l.runtime.inbox.put(task(expire)) })
+	s.timer = timer
+}
+
+func (s *stall) resume() {
+	if s.timer != nil {
+		s.timer.Stop()
+		s.timer = nil
+	}
+	for _, mb := range s.paused {
+		mb.resume(s.to.String())
+	}
+	s.paused = nil
 }
 
 // receiverGone reports whether the previous route query for c found the receiver unknown or offline. If not, it starts
@@ -99,7 +140,7 @@ func (s *stalls) presenceChanged(peer string, live bool) {
 }
 
 // release makes a blocked call return.
-func (s *stalls) release(c *call) {
+func (s *stalls) release(l *loop, c *call) {
 	defer close(c.released)
 	p := c.posted
 	if p.stall != nil {
@@ -112,10 +153,14 @@ func (s *stalls) release(c *call) {
 		}
 		p.stall = &stall{to: p.event.To}
 		s.receivers[p.event.To] = p.stall
-		s.count.Add(1)
 	}
 	p.stall.messages++
 	p.stall.bytes += p.event.Size
+	p.stall.hasSends = p.stall.hasSends || !p.event.Response
+	c.handling.releasedAnswer = true
+	if c.answers() && p.stall.full() && !p.stall.gone && !p.stall.stuck && !s.offline[c.handling.peer] {
+		p.stall.pause(l, c.worker.mailbox)
+	}
 }
 
 // settled accounts for the outcome of a message that was released early.
@@ -123,9 +168,14 @@ func (s *stalls) settled(p *posted) {
 	stalled := p.stall
 	stalled.bytes -= p.event.Size
 	stalled.gone = stalled.gone && p.sent.err != nil
+	stalled.stuck = stalled.stuck && p.sent.err != nil
 	stalled.messages--
+	if p.sent.err != nil || !stalled.full() {
+		stalled.resume()
+	} else if stalled.timer != nil {
+		stalled.timer.Reset(stuckAfter)
+	}
 	if stalled.messages == 0 {
 		delete(s.receivers, stalled.to)
-		s.count.Add(-1)
 	}
 }

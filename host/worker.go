@@ -2,23 +2,48 @@ package host
 
 import (
 	"bytes"
+	"hash/maphash"
 	"runtime"
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // A worker is a goroutine that handles the messages of an endpoint: a listener, or a loop over Messages or Receive.
 type worker struct {
 	mailbox *mailbox
-	manual  bool     // the worker calls Receive, so the runtime cannot tell when it has finished a message
-	message *Message // the message being handled; guarded by the mailbox's lock
+	manual  bool          // the worker calls Receive, so the runtime cannot tell when it has finished a message
+	message *Message      // the message being handled; guarded by the mailbox's lock, like the fields below
+	began   uint64        // the value of mailbox.begun for that message
+	sender  *atomic.Int32 // the counter of that message in the senderFilter
 }
+
+// A senderFilter is a counting Bloom filter of the senders whose messages are being handled. It spares most sends the
+// stack trace that tells whether they answer one.
+type senderFilter [64]atomic.Int32
+
+var senderSeed = maphash.MakeSeed()
+
+func (f *senderFilter) counter(from string) *atomic.Int32 {
+	return &f[maphash.String(senderSeed, from)%uint64(len(f))]
+}
+
+// add counts a message, and returns the counter to decrement when that is finished.
+func (f *senderFilter) add(from string) *atomic.Int32 {
+	counter := f.counter(from)
+	counter.Add(1)
+	return counter
+}
+
+func (f *senderFilter) mayHave(from string) bool { return f.counter(from).Load() > 0 }
 
 // workerTable finds workers by goroutine. A Listener has no context, so the goroutine is all that ties a blocked Send
 // to the listener that called it.
 type workerTable struct {
+	senders senderFilter
+
 	mu          sync.Mutex
 	byGoroutine map[uint64][]*worker // the innermost loop is last
 }

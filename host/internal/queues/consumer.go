@@ -62,7 +62,9 @@ type Consumer struct {
 	feed     *topicFeed // nil without receipts
 	closed   sync.Once
 	closing  atomic.Bool
-	running  map[uint64]bool // deliveries being handled; guarded by Client.work
+	running  map[uint64]bool     // deliveries being handled; guarded by Client.work
+	begun    uint64              // how many handlers have started; guarded by Client.work
+	holdUp   layer.HoldUpMonitor // not for shared messages, which are jobs that may take long
 }
 
 // Consume creates a consumer on the node, and starts to handle its messages. For observe, see
@@ -86,6 +88,9 @@ func (cl *Client) Consume(
 		client: cl, handler: handler, durable: o.Durable, observe: observe, running: map[uint64]bool{},
 		shared: at.Routing != address.Multicast || at.Queue != "" || o.Durable != "",
 	}
+	c.holdUp.After = cl.port.After
+	c.holdUp.Blocker = c.blocker
+	c.holdUp.Warn = func() { cl.port.Warn(&layer.HeldUp{Subject: at.String(), Option: "ConsumeOptions.Concurrency"}) }
 	c.receipts = !c.shared && o.Concurrency <= 1
 	// The run is part of the address so that deliveries for a previous run do not reach this one.
 	name := cl.port.Self().Run + "/" + strconv.FormatUint(cl.consumers.Add(1), 10)
@@ -249,9 +254,22 @@ func (c *Consumer) receive(m *layer.Incoming) {
 	}
 	if c.workers == nil {
 		c.handle(&head, body, err)
-	} else {
-		c.workers.add(job{group: head.Group, run: func() { c.handle(&head, body, err) }, messages: 1})
+		return
 	}
+	waits := c.workers.add(job{group: head.Group, run: func() { c.handle(&head, body, err) }, messages: 1})
+	if waits && !c.shared {
+		c.holdUp.Start()
+	}
+}
+
+// blocker identifies the latest call of the handler, if messages wait. Otherwise it returns nil.
+func (c *Consumer) blocker() any {
+	if c.ctx.Err() != nil || c.feed.waiting()+c.workers.waiting() == 0 {
+		return nil
+	}
+	c.client.work.Lock()
+	defer c.client.work.Unlock()
+	return c.begun
 }
 
 // handle runs the handler, and then accepts or returns the delivery. err is the error from decoding the delivery; if it
@@ -318,6 +336,7 @@ func (c *Consumer) begin(delivery uint64) bool {
 		return false
 	}
 	c.running[delivery] = true
+	c.begun++
 	cl.handlers++
 	return true
 }

@@ -29,7 +29,10 @@ func newTopicFeed(c *Consumer) *topicFeed {
 
 func (f *topicFeed) take(p packet) {
 	f.progress.packetArrived(&p)
-	f.worker.add(job{run: func() { f.handle(&p) }, messages: len(p.Items)})
+	waits := f.worker.add(job{run: func() { f.handle(&p) }, messages: len(p.Items)})
+	if waits || len(p.Items) > 1 {
+		f.consumer.holdUp.Start()
+	}
 }
 
 func (f *topicFeed) handle(p *packet) {

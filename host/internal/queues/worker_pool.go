@@ -26,23 +26,24 @@ func newWorkerPool(concurrency int) *workerPool {
 	return &workerPool{idle: concurrency, behind: map[string][]job{}}
 }
 
-// add starts or queues a job. It never blocks.
-func (p *workerPool) add(j job) {
+// add starts or queues a job. It never blocks, and reports whether the job has to wait.
+func (p *workerPool) add(j job) (waits bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if later, busy := p.behind[j.group]; busy {
 		p.behind[j.group] = append(later, j)
-		return
+		return true
 	}
 	if j.group != "" {
 		p.behind[j.group] = nil
 	}
 	if p.idle == 0 {
 		p.ready = append(p.ready, j)
-		return
+		return true
 	}
 	p.idle--
 	go p.work(j)
+	return false
 }
 
 // waiting counts the messages of the jobs that have not started. p may be nil.

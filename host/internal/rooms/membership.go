@@ -44,6 +44,7 @@ type Membership struct {
 	monitor    layer.Monitor // guards the following, and the registration's state
 	state      *State
 	standing   standing
+	reading    reading
 	socketFeed *socketFeed // of the latest welcome; nil if that offered none
 	keyDeleted bool        // the key of that feed was too old
 	leaving    bool
@@ -81,6 +82,7 @@ func newMembership(port layer.Port, name string, o Options) (*Membership, error)
 	m.lull = lullWatch{port: port, callback: m.registration.doubt}
 	m.lease = lease{m: m, timeout: o.Timeout}
 	m.standing = standing{m: m, events: o.HostEvents}
+	m.watchReader()
 	endpoint.Listen(m.receive)
 	return m, nil
 }
@@ -136,18 +138,6 @@ func (m *Membership) Find(member string) (uint64, error) {
 		return number, nil
 	}
 	return 0, cmp.Or(m.Err(), m.notFound(member))
-}
-
-// Next waits for the next event. It reports false if ctx has ended, or if the membership has ended and all events have
-// been read.
-func (m *Membership) Next(ctx context.Context) (e Event, ok bool) {
-	if ctx.Err() == nil {
-		m.monitor.Await(ctx, func() bool {
-			e, ok = m.standing.next()
-			return ok || m.alive.Err() != nil
-		})
-	}
-	return e, ok
 }
 
 // Publish queues a message, and then waits until the send window is open. It does not wait for delivery.

@@ -63,11 +63,12 @@ func (e *Event) memberSlot() (slot memberSlot, supersedes bool) {
 // A latest value replaces its predecessor and goes to the end, to keep the sender's order. A slow reader would then
 // never reach some keys, so a value stays once the reader has taken a later event than the first that it replaced.
 type Queue struct {
-	events list.List // of *queuedEvent
-	latest map[memberSlot]*list.Element
-	bytes  int
-	pushed uint64 // the number of the last event
-	taken  uint64 // the number of the last event that was read
+	events  list.List // of *queuedEvent
+	latest  map[memberSlot]*list.Element
+	bytes   int
+	pushed  uint64 // the number of the last event
+	arrived func() // called for each batch of messages; may be nil
+	taken   uint64 // the number of the last event that was read
 }
 
 type queuedEvent struct {
@@ -97,6 +98,9 @@ func (q *Queue) push(e Event) {
 		}
 		q.latest[slot] = element
 	}
+	if e.Kind == Message && q.arrived != nil {
+		q.arrived()
+	}
 }
 
 // replace removes an older value, unless other events have overtaken its slot.
@@ -115,6 +119,16 @@ func (q *Queue) changeIsNext() bool {
 	}
 	kind := front.Value.(*queuedEvent).Kind
 	return kind == Joined || kind == Left
+}
+
+// hasMessages reports whether any event is a Message.
+func (q *Queue) hasMessages() bool {
+	for element := q.events.Front(); element != nil; element = element.Next() {
+		if element.Value.(*queuedEvent).Kind == Message {
+			return true
+		}
+	}
+	return false
 }
 
 // count returns how many events Pop would return.
