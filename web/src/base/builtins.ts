@@ -32,6 +32,40 @@ interface Require {
   cache: Record<string, { exports: unknown }>;
 }
 
+type Bytes = Uint8Array<ArrayBuffer>;
+type AsJwk = { format: "jwk" };
+
+interface Jwk {
+  kty?: string;
+  crv?: string;
+  x: string;
+  d?: string;
+}
+
+export interface KeyObject {
+  export(options: AsJwk): Jwk & { d: string };
+}
+
+interface Hash {
+  update(data: Bytes): Hash;
+  digest(): Bytes;
+}
+
+export interface NodeCrypto {
+  createHash(algorithm: string): Hash;
+  createHmac(algorithm: string, key: Bytes): Hash;
+  createPrivateKey(key: Uint8Array | (AsJwk & { key: Jwk }) | { key: Bytes; format: "der"; type: "pkcs8" }): KeyObject;
+  createPublicKey(key: AsJwk & { key: Jwk }): KeyObject;
+  diffieHellman(keys: { privateKey: KeyObject; publicKey: KeyObject }): Bytes;
+  generateKeyPairSync(
+    type: "x25519",
+    options: Record<`${"public" | "private"}KeyEncoding`, AsJwk>,
+  ): { privateKey: Jwk };
+  randomBytes(size: number): Bytes;
+  sign(algorithm: null, data: Bytes, key: KeyObject): Bytes;
+  verify(algorithm: null, data: Bytes, key: KeyObject, signature: Bytes): boolean;
+}
+
 interface Builtins {
   buffer: { Buffer: { from(text: string, encoding: "base64"): Uint8Array } };
   fs: {
@@ -61,7 +95,7 @@ interface Builtins {
     renameSync(from: string, to: string): void;
     truncateSync(path: string, size: number): void;
   };
-  crypto: { createPrivateKey(pem: Uint8Array): { export(options: { format: "jwk" }): { crv?: string; d: string } } };
+  crypto: NodeCrypto;
   diagnostics_channel: Record<"subscribe" | "unsubscribe", (name: string, handler: (message: unknown) => void) => void>;
   module: { createRequire(from: string): Require };
   net: {

@@ -1,6 +1,7 @@
 import { fromBase64url, type Bytes } from "./bytes.ts";
 import { loadFallbackCiphers } from "./download.ts";
 import type { KeyPair, Scheme } from "./keys.ts";
+import { platformKeys } from "./platform-keys.ts";
 
 // RFC 8410: what stands before the seed in a PKCS #8 private key.
 export const pkcs8Prefix = [0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 0x70, 4, 0x22, 4, 0x20];
@@ -39,7 +40,7 @@ export async function makeKey(seed?: Bytes): Promise<{ scheme: Scheme; pair: Key
   const make = async (scheme: Scheme) => ({ scheme, pair: await (seed ? scheme.fromSeed(seed) : scheme.generate()) });
   // Another draw is worth it, because only a WebCrypto key cannot be read out of storage.
   for (let attempts = seed ? 1 : 3; attempts > 0; attempts--) {
-    const key = await make(webCrypto).catch(() => undefined);
+    const key = await make(platformKeys?.ed25519 ?? webCrypto).catch(() => undefined);
     if (key) return key;
   }
   return make((await loadFallbackCiphers()).ed25519);

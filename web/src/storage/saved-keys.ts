@@ -1,4 +1,5 @@
 import { type Bytes, fromHex, hex } from "../base/bytes.ts";
+import { platformKeys } from "../base/platform-keys.ts";
 import type { KeyStorage } from "../transport/encryption/encrypted-relay.ts";
 import { prekeyIn } from "../transport/encryption/format.ts";
 import { type Decapsulate, decapsulate, withSuite } from "../transport/encryption/hpke.ts";
@@ -67,6 +68,7 @@ function restorePrekey([signed, secretText, created, keys]: SavedPrekey): Prekey
 }
 
 function importPair(key: Bytes, secret: Bytes): Decapsulate {
+  if (platformKeys) return platformKeys.importPair(key, secret);
   return (enc, info) =>
     withSuite(async (suite) => {
       const publicKey = await suite.DeserializePublicKey(key);

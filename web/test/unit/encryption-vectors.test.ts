@@ -1,12 +1,14 @@
 // The test vectors that the Go implementation passes too, with each cipher and each X25519 of this one.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import type { CipherSuite } from "hpke";
 import { type Bytes, fromHex, hex, utf8 } from "../../src/base/bytes.ts";
 import { x25519 as suite } from "../../src/base/fallback-ciphers.ts";
 import { cutFrame } from "../../src/base/frame.ts";
 import { Identity } from "../../src/base/identity.ts";
+import { usePlatformKeys } from "../../src/base/platform-keys.ts";
+import { nodeKeys } from "../../src/node/keys.ts";
 import { SavedKeys } from "../../src/storage/saved-keys.ts";
 import { scriptCipher } from "../../src/transport/encryption/aes-gcm.ts";
 import { createCipher } from "../../src/transport/encryption/cipher.ts";
@@ -38,7 +40,17 @@ async function recipientKeys(): Promise<Prekeys> {
   return prekeys;
 }
 
-test("a signed prekey holds only for its runtime", async () => {
+/** Runs a test with the keys of WebCrypto, and with those of node:crypto. */
+function testWithEachKeys(name: string, body: (t: TestContext) => Promise<void>): void {
+  for (const [kind, keys] of Object.entries({ WebCrypto: undefined, "node:crypto": nodeKeys()! })) {
+    test(`${name} (keys of ${kind})`, (t) => {
+      usePlatformKeys(keys);
+      return body(t);
+    });
+  }
+}
+
+testWithEachKeys("a signed prekey holds only for its runtime", async () => {
   const identity = await identityOf(sender);
   assert.equal(await format.signPrekey(identity, sender.url, bytes(sender.prekey)), sender.signedPrekey);
   assert.ok(await format.verifyPrekey(identity, recipient.url, recipient.signedPrekey));
@@ -47,7 +59,7 @@ test("a signed prekey holds only for its runtime", async () => {
   }
 });
 
-test("the introduction and the key, with and without WebCrypto", async () => {
+testWithEachKeys("the introduction and the key, with and without WebCrypto", async () => {
   const [prekey, secret] = [bytes(recipient.prekey), bytes(recipient.prekeyPrivate)];
   const info = format.infoOf(sender.url, recipient.url, prekey);
   assert.equal(hex(info), vectors.info);
@@ -60,7 +72,7 @@ test("the introduction and the key, with and without WebCrypto", async () => {
 });
 
 for (const kind of ["node:crypto", "WebCrypto", "script"]) {
-  test(`frames with the cipher of ${kind}`, async (t) => {
+  testWithEachKeys(`frames with the cipher of ${kind}`, async (t) => {
     if (kind === "WebCrypto") t.mock.method(process, "getBuiltinModule", () => undefined);
     const secret = bytes(vectors.key);
     const cipher = kind === "script" ? scriptCipher(secret) : await createCipher(secret);
@@ -88,7 +100,7 @@ for (const kind of ["node:crypto", "WebCrypto", "script"]) {
   });
 }
 
-test("altered frames, and those of another sender, are dropped and leave no key", async () => {
+testWithEachKeys("altered frames, and those of another sender, are dropped and leave no key", async () => {
   const prekeys = await recipientKeys();
   for (const [name, frame] of Object.entries<string>(rejected))
     assert.equal(await open(prekeys, frame), undefined, name);

@@ -8,6 +8,7 @@ import { claimKey } from "../../src/storage/keystore.ts";
 import { HyrouteError } from "../../src/base/errors.ts";
 import { Identity } from "../../src/base/identity.ts";
 import { webCrypto } from "../../src/base/scheme.ts";
+import { nodeKeys } from "../../src/node/keys.ts";
 import { signSignal, verifySignal } from "../../src/base/signature.ts";
 
 interface Vectors {
@@ -35,10 +36,10 @@ test("keys, opens and signals agree with the shared vectors", async () => {
   }
 });
 
-test("both schemes make the same keys and signatures", async () => {
+test("all schemes make the same keys and signatures", async () => {
   for (const v of vectors.opens) {
     const seed = fromHex(v.seed)!;
-    for (const scheme of [webCrypto, plain]) {
+    for (const scheme of [webCrypto, plain, nodeKeys()!.ed25519!]) {
       const pair = await scheme.fromSeed(seed);
       const signature = await scheme.sign(pair.secret, utf8(v.text));
       assert.equal(base64url(signature), v.signature);

@@ -1,6 +1,7 @@
 import { AEAD_EXPORT_ONLY, CipherSuite, KDF_HKDF_SHA256, KEM_DHKEM_X25519_HKDF_SHA256, type KeyPair } from "hpke";
 import { type Bytes, utf8 } from "../../base/bytes.ts";
 import { loadFallbackCiphers } from "../../base/download.ts";
+import { type Decapsulate, platformKeys } from "../../base/platform-keys.ts";
 
 const context = utf8("frame key");
 const keySize = 16;
@@ -12,11 +13,11 @@ const native = new CipherSuite(KEM_DHKEM_X25519_HKDF_SHA256, KDF_HKDF_SHA256, AE
 let fallback: Suite | undefined;
 let nativeWorks = false;
 
-/** Returns the AES key of an encapsulation. */
-export type Decapsulate = (enc: Bytes, info: Bytes) => Promise<Bytes>;
+export type { Decapsulate };
 
 /** Makes an X25519 key pair. Its `secret` can be read only if it is `extractable`. */
 export function generatePair(extractable: boolean): Promise<{ key: Bytes; secret?: Bytes; decapsulate: Decapsulate }> {
+  if (platformKeys) return platformKeys.generatePair(extractable);
   return withSuite(async (suite) => {
     const pair = await suite.GenerateKeyPair(extractable);
     return {
@@ -29,6 +30,7 @@ export function generatePair(extractable: boolean): Promise<{ key: Bytes; secret
 
 /** Makes a new AES key, and the encapsulation from which the owner of `prekey` gets it. */
 export function encapsulate(prekey: Bytes, info: Bytes): Promise<{ enc: Bytes; key: Bytes }> {
+  if (platformKeys) return platformKeys.encapsulate(prekey, info);
   return withSuite(async (suite) => {
     const sent = await suite.SendExport(await suite.DeserializePublicKey(prekey), context, keySize, { info });
     return { enc: sent.encapsulatedSecret as Bytes, key: sent.exportedSecret as Bytes };
@@ -41,7 +43,7 @@ export function decapsulate(suite: Suite, pair: KeyPair<never>, enc: Bytes, info
 
 /** Downloads the script suite if this browser needs it. WebCrypto is withheld from insecure origins. */
 export async function prepareSuite(): Promise<void> {
-  if (nativeWorks) return;
+  if (nativeWorks || platformKeys) return;
   try {
     // Node.js 20 refuses the ArrayBuffers of another realm, which is where jsdom tests run.
     await Promise.all([crypto.subtle.digest("SHA-256", new ArrayBuffer(0)), generatePair(false)]);
