@@ -58,14 +58,25 @@ const keepImports = {
 /** The source file of each script. */
 const scripts = {
   hyroute: "index.ts",
-  "hyroute-node": "node/main.ts",
   "fallback-ciphers": "base/fallback-ciphers.ts",
   cloudflare: "cloudflare/index.ts",
   node: "node/index.ts",
   react: "adapters/react/index.ts",
-  "react-node": "adapters/react/index.ts",
   yjs: "adapters/yjs/index.ts",
   "yjs-react": "adapters/yjs-react/index.ts",
+};
+
+/**
+ * The scripts of the `node` condition. They are not minified, so that a stack has real names and an uncaught error
+ * prints a short line. They import only each other, so a program has one copy of each class.
+ */
+const nodeScripts = {
+  "hyroute-node": "node/main.ts",
+  "cloudflare-node": scripts.cloudflare,
+  "node-node": scripts.node,
+  "react-node": scripts.react,
+  "yjs-node": scripts.yjs,
+  "yjs-react-node": scripts["yjs-react"],
 };
 
 /** The scripts for React Native. They have the same names in a folder of their own, so they import each other. */
@@ -82,10 +93,14 @@ const reactNativeScripts = {
  * @returns {import("esbuild").Plugin}
  */
 function importOthers(name) {
-  const main = name === "react-node" ? "./hyroute-node.js" : "./hyroute.js";
-  const others = Object.fromEntries(Object.entries(scripts).map(([script, source]) => [source, `./${script}.js`]));
+  const forNode = name in nodeScripts;
+  const main = forNode ? "./hyroute-node.js" : "./hyroute.js";
+  const isMain = main === `./${name}.js`;
+  const siblings = Object.entries({ ...scripts, ...(forNode && nodeScripts) });
+  const others = Object.fromEntries(siblings.map(([script, source]) => [source, `./${script}.js`]));
   others["node/copies.js"] = "./server/copies.js";
-  Object.assign(others, { "index.ts": main }, name !== "hyroute" && { "base/hyroute-error.ts": main });
+  others["index.ts"] = isMain ? undefined : main;
+  others["base/hyroute-error.ts"] = isMain ? undefined : main;
   const renamed = `export { _StoredSession as StoredSession } from "${main}";`;
   return {
     name: "import-others",
@@ -95,7 +110,7 @@ function importOthers(name) {
         const script = path === main ? main : others[source];
         return script && kind !== "entry-point" ? { path: script, external: true } : undefined;
       });
-      if (name !== "hyroute") build.onLoad({ filter: /stored-session\.ts$/ }, () => ({ contents: renamed }));
+      if (!isMain) build.onLoad({ filter: /stored-session\.ts$/ }, () => ({ contents: renamed }));
     },
   };
 }
@@ -114,7 +129,11 @@ async function buildLibrary() {
     });
   // React Native's Babel preset lacks some of the newer class syntax.
   const forReactNative = { outdir: "dist/react-native", target: "es2020" };
-  const builds = [...buildEach(scripts, {}), ...buildEach(reactNativeScripts, forReactNative)];
+  const builds = [
+    ...buildEach(scripts, {}),
+    ...buildEach(nodeScripts, { minify: false }),
+    ...buildEach(reactNativeScripts, forReactNative),
+  ];
   return (await Promise.all(builds)).flatMap(({ metafile }) => Object.keys(metafile.inputs));
 }
 
@@ -171,6 +190,7 @@ async function buildForJest() {
     entryPoints: ["src/node/jest.cjs"],
     outExtension: { ".js": ".cjs" },
     format: "cjs",
+    minify: false,
     external: [...Object.keys(manifest.peerDependencies), "@jest/globals", "node:*"],
     banner: { js: '"use strict";const moduleUrl = require("node:url").pathToFileURL(__filename).href;' },
     define: { "import.meta.url": "moduleUrl" },

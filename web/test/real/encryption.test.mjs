@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import { WebSocket } from "ws";
 import { needsLinux } from "../../../internal/testbed/tier.mjs";
 import { fingerprint } from "../../dist/hyroute.js";
-import { fileStore } from "../../dist/node.js";
+import { fileStore } from "../../dist/node-node.js";
 import { root } from "../corpus.mjs";
 import { browser } from "./chromium.mjs";
 import { collect, sharedNode } from "./clients.mjs";

@@ -24,7 +24,8 @@ const { RELEASE = root } = process.env;
 const command = join(RELEASE, "bin/hyroute");
 const dist = join(RELEASE, "web/dist");
 const { connect } = await import(join(dist, "hyroute-node.js"));
-const { fileSource, saveFile } = await import(join(dist, "node.js"));
+const additions = ["node-node.js", "node.js"].map((name) => join(dist, name)).find(fs.existsSync); // by release
+const { fileSource, saveFile } = await import(additions);
 const node = sharedNode();
 const mib = 1 << 20;
 // At the event, the receiver has stored something, and its credit has kept the sender from reading everything.

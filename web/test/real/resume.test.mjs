@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { startRouter } from "../../../internal/testbed/router.mjs";
 import { seeds } from "../../../internal/testbed/tier.mjs";
-import { fileSource, saveFile } from "../../dist/node.js";
+import { fileSource, saveFile } from "../../dist/node-node.js";
 import { generator } from "../page-faults/random.js";
 import { collect, open, sharedNode } from "./clients.mjs";
 

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { fileStore } from "../../dist/node.js";
+import { fileStore } from "../../dist/node-node.js";
 import { collect, open, sharedNode } from "./clients.mjs";
 
 const node = sharedNode();
