@@ -120,6 +120,43 @@ func TestSlowClientDelaysOnlyItsOwnRequests(t *testing.T) {
 	}
 }
 
+func TestAnswersToASlowMemberHoldUpNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, ctx := serveInBubble(t, ""), t.Context()
+		join := func(r *host.Runtime) *host.Room {
+			room, err := r.Join(ctx, "answers", host.JoinOptions{DirectLimit: new(16)})
+			host.Check(t, err)
+			return room
+		}
+		slowRuntime, router := n.ConnectRouted(host.Options{})
+		server, other, slow := join(n.Connect(host.Options{})), join(n.Connect(host.Options{})), join(slowRuntime)
+		time.Sleep(time.Second)
+		for range 10 {
+			host.Check(t, slow.Send(ctx, server.Self().ID, 300_000))
+		}
+		time.Sleep(time.Second)
+		router.Up.Stall(3 * time.Second)
+		go func() {
+			for e := range server.Events(ctx) {
+				if m, ok := e.(*host.RoomMessage); ok {
+					var size int
+					m.Decode(&size)
+					server.Send(ctx, m.Member.ID, make([]byte, size))
+				}
+			}
+		}()
+		synctest.Wait()
+		start := time.Now()
+		host.Check(t, other.Send(ctx, server.Self().ID, 1))
+		for e := range other.Events(ctx) {
+			if _, ok := e.(*host.RoomMessage); ok {
+				break
+			}
+		}
+		host.WantElapsedWithAck(t, start, 0)
+	})
+}
+
 func TestListenersThatFloodEachOtherBothFinish(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const count = 3000

@@ -140,7 +140,8 @@ func (m *Membership) Find(member string) (uint64, error) {
 	return 0, cmp.Or(m.Err(), m.notFound(member))
 }
 
-// Publish queues a message, and then waits until the send window is open. It does not wait for delivery.
+// Publish queues a message, and then waits until the send window is open. It does not wait for delivery, and an
+// answer to a slow member holds up no other message.
 func (m *Membership) Publish(ctx context.Context, head Head, form message.Form, body []byte) error {
 	m.monitor.Lock()
 	head.asHost = m.standing.isHost()
@@ -160,7 +161,8 @@ func (m *Membership) Publish(ctx context.Context, head Head, form message.Form, 
 		return err
 	}
 	nonblocking.Signal(m.due)
-	return m.await(ctx, m.state.Publisher.WindowOpen)
+	publisher := &m.state.Publisher
+	return m.await(ctx, func() bool { return publisher.WindowOpen() || publisher.MayOverrun() && m.answerHoldsUp(head.To) })
 }
 
 // SetState replaces the member's state, and waits until the node has accepted or refused that state or a later one.

@@ -117,6 +117,10 @@ func (p *Publisher) WindowOpen() bool {
 	return p.log.unreached <= sendWindow && !overRate || p.flushing && p.Flushed()
 }
 
+// MayOverrun reports whether an answer to one member need not wait for the window. On links to each member, the window
+// may be full only because that member is slow.
+func (p *Publisher) MayOverrun() bool { return p.Direct() && p.log.unreached <= maxUnreached/2 }
+
 // Hurry asks members for their delayed acknowledgements, so that Flush does not send the node batches that have already
 // been delivered.
 func (p *Publisher) Hurry() {

@@ -11,6 +11,7 @@ import (
 type reading struct {
 	events   uint64 // changes with each event that the application gets
 	handling bool   // it has yet to come back from the last one
+	sender   string // the ID of the member that the last one is about
 	holdUp   layer.HoldUpMonitor
 }
 
@@ -42,6 +43,7 @@ func (m *Membership) Next(ctx context.Context) (e Event, ok bool) {
 			e, ok = m.standing.next()
 			m.reading.handling = ok
 			m.reading.events++
+			m.reading.sender = e.Member.ID
 			if ok && m.state.Events.events.Len() > 0 {
 				m.reading.holdUp.Start()
 			}
@@ -49,6 +51,13 @@ func (m *Membership) Next(ctx context.Context) (e Event, ok bool) {
 		})
 	}
 	return e, ok
+}
+
+// answerHoldsUp reports whether a send to this member answers the current event, and keeps messages waiting. The caller
+// holds the monitor.
+func (m *Membership) answerHoldsUp(to uint64) bool {
+	answers := to != 0 && m.reading.handling && m.state.Roster.Lookup(to) == m.reading.sender
+	return answers && m.state.Events.hasMessages()
 }
 
 // StopReading says that the application has finished with the last event, and may not call Next again.

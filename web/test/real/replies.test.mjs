@@ -128,6 +128,24 @@ test("a stream that is larger than the receiver's queue waits for it, and loses 
   assert.equal(parts, 30);
 });
 
+test("a room's answers to a member that takes nothing hold up no other", async (t) => {
+  const frozen = await freezable(t);
+  const runtimes = [...(await several(t, 2)), frozen.runtime];
+  const rooms = [];
+  for (const runtime of runtimes) rooms.push(await runtime.join("answers", { directLimit: 16 }));
+  const [server, other, slow] = rooms;
+  for (let n = 0; n < 10; n++) await slow.send(server.self.id, 300_000);
+  await until(async () => (await runtimes[0].stats()).rooms[0].waiting >= 10);
+  frozen.freeze();
+  const answered = collect();
+  other.on("message", answered.add);
+  server.on("message", ({ member, value }) => server.send(member, new Uint8Array(value)));
+  await other.send(server.self.id, 1);
+  await answered;
+  assert.equal(server.others.length, 2, "the slow member was removed first");
+  frozen.thaw();
+});
+
 test("two listeners that flood each other with replies both finish", async (t) => {
   const ends = await several(t, 2);
   const count = 3000;

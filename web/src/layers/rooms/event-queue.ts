@@ -62,6 +62,9 @@ export class EventQueue {
   #lateHandler: Deferred<void> | undefined;
   // The promises of the message handlers that are running.
   #handling: Promise<unknown>[] | undefined;
+  // The ID of the member whose message is being handled, and what ends the waits of the answers to it.
+  #sender: string | undefined;
+  readonly #answers: (() => void)[] = [];
   readonly #holdUp: HoldUpMonitor;
   #bytes = 0;
   // The numbers of the last item, and of the last one that a message handler got.
@@ -150,6 +153,16 @@ export class EventQueue {
     });
   }
 
+  /** The wait of a send to a member. If a handler answers that member, the wait also ends when messages wait for it. */
+  unlessHoldingUp({ id }: Member, wait: Promise<void>): Promise<void> {
+    if (id !== this.#sender) return wait;
+    const { promise, resolve, reject } = deferred();
+    wait.then(resolve, reject);
+    this.#answers.push(resolve);
+    if (this.#handling) this.#releaseAnswers();
+    return promise;
+  }
+
   /** Begins to call handlers. */
   start(): void {
     this.#paused = false;
@@ -173,6 +186,22 @@ export class EventQueue {
     return false;
   }
 
+  #noteBacklog(): void {
+    this.#holdUp.start();
+    this.#releaseAnswers();
+  }
+
+  #releaseAnswers(): void {
+    if (this.#answers.length === 0 || !this.#messagesWait) return;
+    for (const release of this.#answers.splice(0)) release();
+  }
+
+  #endHandling(): void {
+    this.#handling = undefined;
+    this.#sender = undefined;
+    this.#answers.length = 0;
+  }
+
   #add(item: Item): void {
     if (this.#closed) return;
     if (this.#bytes > maxBacklog) {
@@ -183,7 +212,7 @@ export class EventQueue {
     if (item.slot) this.#replace(item.slot, item);
     this.#items.add(item);
     this.#bytes += item.size;
-    if (this.#handling) this.#holdUp.start();
+    if (this.#handling) this.#noteBacklog();
     this.schedule();
   }
 
@@ -223,12 +252,13 @@ export class EventQueue {
         if (item.name === "message") {
           while (item.reader.more && this.#reading && items.has(item)) {
             this.#taken = item.number;
-            const pending = this.#deliver(item);
-            if (!pending) continue;
-            this.#handling = pending;
-            if (item.reader.more || this.#items.size + this.#unread.size > 1) this.#holdUp.start();
-            await Promise.all(pending);
-            this.#handling = undefined;
+            this.#sender = item.member.id;
+            this.#handling = this.#deliver(item);
+            if (this.#handling) {
+              if (item.reader.more || this.#items.size + this.#unread.size > 1) this.#noteBacklog();
+              await Promise.all(this.#handling);
+            }
+            this.#endHandling();
           }
           if (!item.reader.more) this.#remove(item);
           else if (this.#items.delete(item)) this.#unread.add(item);

@@ -104,6 +104,11 @@ export class Publisher {
     return this.#log.unreached <= sendWindow / 8 ? this.#log.last : undefined;
   }
 
+  /** Senders wait, but an answer to one member need not: the window may be full only because that member is slow. */
+  get mayOverrun(): boolean {
+    return this.direct && !this.#mayGoOn && this.#log.unreached <= maxUnreached / 2;
+  }
+
   /** Why `direct` is false. */
   get reason(): RoomStats["reason"] {
     if (this.#terms.readOnly) return "read-only";

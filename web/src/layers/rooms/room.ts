@@ -329,7 +329,8 @@ class JoinedRoom implements Room {
     const added = publisher.add(delivery, form, bytes);
     // A member that leaves must not wait for a stalled recipient.
     if (this.#membership.departure.finishing) void publisher.flush();
-    return added;
+    const recipient = publisher.mayOverrun && this.#membership.roster.peers.get(delivery.to);
+    return recipient ? this.#membership.events.unlessHoldingUp(recipient.member, added) : added;
   }
 
   #publishLater(delivery: Delivery, body: Body): Promise<void> {
