@@ -115,6 +115,7 @@ export class Client {
       sends: this.sender.order,
       paused: () => loop.resting,
       answer: (delivery, refusal) => this.#answer(delivery, refusal),
+      responsesAcknowledge: !act,
       busy: (inbox, run) => this.#stalls.watch(inbox, run),
       backlog: (inbox) => this.#stalls.backlog(inbox),
       heldUp: ({ address }) => emitter.warnVisibly(holdUpWarning(address, "the listener's concurrency")),

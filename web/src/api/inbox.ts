@@ -32,6 +32,8 @@ export interface InboxHooks {
   paused(): boolean;
   /** Acknowledges a message, or refuses it for a reason. */
   answer(delivery: Delivery, refusal?: string): void;
+  /** Whether a final response acknowledges its request. */
+  readonly responsesAcknowledge?: boolean;
   /** A run continues asynchronously. */
   busy(inbox: Inbox, run: Run): void;
   /** Messages wait for runs. */
@@ -95,14 +97,14 @@ export class Inbox {
     return {
       next: () =>
         new Promise((resolve) => {
-          endRun(this.#loops, run);
+          this.#endIteration(run);
           if (this.closed) return resolve(end);
           if (this.queue.size === 0) prepareIteration();
           this.#readers.push((delivery) => {
             if (!delivery) return resolve(end);
-            endRun(this.#loops, run);
+            this.#endIteration(run);
             const started = (run = startRun(this, delivery));
-            if (this.#loops.push(run) > maxLoops) endRun(this.#loops, this.#loops[0]);
+            if (this.#loops.push(run) > maxLoops) this.#endIteration(this.#loops[0]);
             this.#hooks.busy(this, run);
             const followed = admitIteration();
             // One microtask later, so that the loop is already awaiting this promise.
@@ -114,10 +116,24 @@ export class Inbox {
           this.drain();
         }),
       return: async () => {
-        endRun(this.#loops, run);
+        this.#endIteration(run);
         return end;
       },
     };
+  }
+
+  /** Acknowledges the requests that loops have not answered yet. */
+  acknowledgeIterations(): void {
+    for (const run of this.#loops) this.#acknowledgeIteration(run);
+  }
+
+  #acknowledgeIteration({ delivery }: Run): void {
+    if (delivery.message.wantsReply) this.#hooks.answer(delivery);
+  }
+
+  #endIteration(run: Run | undefined): void {
+    endRun(this.#loops, run);
+    if (run) this.#acknowledgeIteration(run);
   }
 
   /** Refuses the queued messages and ends the iterators. Running listeners finish. */
@@ -126,6 +142,7 @@ export class Inbox {
     this.#listeners = [];
     for (const delivery of this.queue.list()) this.#hooks.answer(delivery, "no-listener");
     this.queue.clear();
+    this.acknowledgeIterations();
     this.#loops.splice(0).forEach(finishRun);
     this.#running.forEach(untrackRun);
     for (const reader of this.#readers.splice(0)) reader();
@@ -142,7 +159,9 @@ export class Inbox {
         this.#run(delivery);
       } else {
         this.#readers.shift()!(delivery);
-        this.#finish(delivery);
+        this.queue.finish(delivery);
+        // The acknowledgement of a request waits a moment for the response, so that one frame carries both.
+        if (!delivery.message.wantsReply || !this.#hooks.responsesAcknowledge) this.#hooks.answer(delivery);
       }
     }
     this.#draining = false;
@@ -181,7 +200,7 @@ export class Inbox {
     });
   }
 
-  #finish(delivery: Delivery, run?: Run): void {
+  #finish(delivery: Delivery, run: Run): void {
     endRun(this.#running, run);
     this.queue.finish(delivery);
     this.#hooks.answer(delivery);

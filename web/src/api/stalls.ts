@@ -145,7 +145,10 @@ export class StallMonitor {
   #schedule(): void {
     this.#timer ??= startTimer(checkInterval, () => {
       this.#timer = undefined;
-      for (const inbox of this.inboxes) if (inbox.runs.length === 0) this.inboxes.delete(inbox);
+      for (const inbox of this.inboxes) {
+        inbox.acknowledgeIterations();
+        if (inbox.runs.length === 0) this.inboxes.delete(inbox);
+      }
       this.#check([...this.inboxes].flatMap((inbox) => inbox.runs));
     });
   }

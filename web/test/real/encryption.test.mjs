@@ -8,11 +8,11 @@ import { test } from "node:test";
 import { promisify } from "node:util";
 import { WebSocket } from "ws";
 import { needsLinux } from "../../../internal/testbed/tier.mjs";
-import { fingerprint } from "../../dist/hyroute.js";
+import { connect, fingerprint } from "../../dist/hyroute.js";
 import { fileStore } from "../../dist/node-node.js";
 import { root } from "../corpus.mjs";
 import { browser } from "./chromium.mjs";
-import { collect, sharedNode } from "./clients.mjs";
+import { collect, module, sharedNode } from "./clients.mjs";
 import { firefox } from "./firefox.mjs";
 import { serve } from "./serve.mjs";
 import { files } from "./stage.mjs";
@@ -41,7 +41,9 @@ const lookups = ({ sent }) => sent.filter((data) => data.includes('"body":{"peer
 
 test("close tells the node even if a key is never made", async (t) => {
   const Socket = recording();
-  const me = await node.join(t, { WebSocket: Socket });
+  // The pages' script, because only WebCrypto can stall.
+  const me = await connect(node.url, { module, WebSocket: Socket });
+  t.after(() => me.close());
   const other = await node.join(t);
   await Promise.all([me.ready, other.ready]);
   const stalled = new Promise((resolve) => {

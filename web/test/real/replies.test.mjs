@@ -199,12 +199,13 @@ test("a reply that its listener ignores keeps its real result", async (t) => {
   assert.deepEqual(await results, ["delivered", "delivered"]);
 });
 
-for (const [name, listener] of Object.entries({
-  returns: (m) => m.reply("answer"),
-  awaits: async (m) => void (await m.reply("answer")),
-  ignores: (m) => void m.reply("answer"),
-})) {
-  test(`a listener that ${name} its reply acknowledges the request in the same frame`, async (t) => {
+for (const [style, name, listener] of [
+  ["listener", "returns", (m) => m.reply("answer")],
+  ["listener", "awaits", async (m) => void (await m.reply("answer"))],
+  ["listener", "ignores", (m) => void m.reply("answer")],
+  ["loop", "delays", (m) => sleep(5).then(() => m.reply("answer"))],
+]) {
+  test(`a ${style} that ${name} its reply acknowledges the request in the same frame`, async (t) => {
     let frames = 0;
     class Counting extends WebSocket {
       send(data) {
@@ -214,7 +215,7 @@ for (const [name, listener] of Object.entries({
     }
     const server = await node.join(t, { WebSocket: Counting, direct: false });
     const client = await node.join(t, { direct: false });
-    server.on("message", listener);
+    styles[style](server, listener);
     const idle = async (runtime) => (await runtime.stats()).sessions.every(({ unacknowledged }) => !unacknowledged);
     // The first contact and PINGs cost more, so the cheapest request counts.
     const costs = [];
@@ -227,3 +228,11 @@ for (const [name, listener] of Object.entries({
     assert.equal(Math.min(...costs), 1);
   });
 }
+
+test("a loop acknowledges a request that it has yet to answer", async (t) => {
+  const [server, client] = await several(t, 2);
+  const asked = client.request(server.address, "question");
+  const { value: request } = await server[Symbol.asyncIterator]().next();
+  await until(async () => (await client.stats()).sessions.some(({ acknowledged }) => acknowledged > 0));
+  await Promise.all([request.reply("answer"), asked]);
+});
