@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// stallTime is the interval at which the runtime checks a call that blocks a listener. An answer is also checked as soon
-// as a message waits behind it.
+// stallTime is the interval at which the runtime checks a call that blocks a listener. An answer is also checked as
+// soon as a message waits behind it.
 const stallTime = 100 * time.Millisecond
 
 // A call is a send, reply or request that a listener is blocked in.

@@ -162,7 +162,9 @@ func (m *Membership) Publish(ctx context.Context, head Head, form message.Form, 
 	}
 	nonblocking.Signal(m.due)
 	publisher := &m.state.Publisher
-	return m.await(ctx, func() bool { return publisher.WindowOpen() || publisher.MayOverrun() && m.answerHoldsUp(head.To) })
+	return m.await(ctx, func() bool {
+		return publisher.WindowOpen() || publisher.MayOverrun() && m.answerHoldsUp(head.To)
+	})
 }
 
 // SetState replaces the member's state, and waits until the node has accepted or refused that state or a later one.
