@@ -33,19 +33,18 @@ type Message struct {
 	// connection, or is local.
 	Encrypted bool
 
-	peer           string // the sender's runtime URL; empty for a local or plain message
-	content        message.Content
-	runtime        *Runtime
-	endpoint       *Endpoint
-	delivery       engine.DeliveryTaken // the acknowledgement, with the core's delivery number
-	local          uint64               // the message's number in the outbox, if this runtime sent it
-	key            string               // the ordering key in a mailbox with concurrency
-	acknowledged   atomic.Bool          // the message was acknowledged
-	replied        atomic.Bool          // a final response was posted
-	ackHeld        bool                 // see heldAcks; only the loop uses it
-	releasedAnswer bool                 // a call of its listener has returned early; only the loop uses it
-	generation     uint8                // the generation of the core that delivered the message
-	plain          bool                 // the message came as plain JSON, so its response is plain JSON too
+	peer         string // the sender's runtime URL; empty for a local or plain message
+	content      message.Content
+	runtime      *Runtime
+	endpoint     *Endpoint
+	delivery     engine.DeliveryTaken // the acknowledgement, with the core's delivery number
+	local        uint64               // the message's number in the outbox, if this runtime sent it
+	key          string               // the ordering key in a mailbox with concurrency
+	acknowledged atomic.Bool          // the message was acknowledged
+	replied      atomic.Bool          // a final response was posted
+	ackHeld      bool                 // see heldAcks; only the loop uses it
+	generation   uint8                // the generation of the core that delivered the message
+	plain        bool                 // the message came as plain JSON, so its response is plain JSON too
 }
 
 // requestID returns the ID of a request, or 0 for any other message.

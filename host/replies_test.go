@@ -120,6 +120,33 @@ func TestSlowClientDelaysOnlyItsOwnRequests(t *testing.T) {
 	}
 }
 
+func TestAwaitedSendsToAReaderThatPausesAreAllDelivered(t *testing.T) {
+	for _, test := range []struct{ count, size int }{{200, 100_000}, {3000, 4000}, {8, 2 << 20}} {
+		synctest.Test(t, func(t *testing.T) {
+			n := serveInBubble(t, "")
+			server := n.Connect(host.Options{})
+			server.Listen(func(m *host.Message) {
+				if err := server.Send(t.Context(), m.From, make([]byte, test.size)); err != nil && t.Context().Err() == nil {
+					t.Errorf("%+v: %v", test, err)
+				}
+			})
+			var got atomic.Int64
+			client := n.Connect(host.Options{Listener: func(*host.Message) {
+				if got.Add(1) == 1 {
+					time.Sleep(3 * time.Second)
+				}
+			}})
+			for i := range test.count {
+				client.Post(host.Draft{To: server.Address(), Value: i})
+			}
+			time.Sleep(20 * time.Second)
+			if got.Load() != int64(test.count) {
+				t.Errorf("%+v: %d answers arrived", test, got.Load())
+			}
+		})
+	}
+}
+
 func TestAnswersToASlowMemberHoldUpNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, ctx := serveInBubble(t, ""), t.Context()

@@ -64,8 +64,7 @@ func (s *stalls) due(l *loop, c *call, backlog bool) bool {
 	if stalled == nil {
 		stalled = &stall{}
 	}
-	firstAnswer := !c.handling.releasedAnswer
-	if p.final || stalled.gone || stalled.hasRoomAfter(p) || stalled.stuck && firstAnswer {
+	if p.final || stalled.gone || stalled.hasRoomAfter(p) {
 		return true
 	}
 	stalled.gone = s.receiverGone(l, c)
@@ -157,7 +156,6 @@ func (s *stalls) release(l *loop, c *call) {
 	p.stall.messages++
 	p.stall.bytes += p.event.Size
 	p.stall.hasSends = p.stall.hasSends || !p.event.Response
-	c.handling.releasedAnswer = true
 	if c.answers() && p.stall.full() && !p.stall.gone && !p.stall.stuck && !s.offline[c.handling.peer] {
 		p.stall.pause(l, c.worker.mailbox)
 	}

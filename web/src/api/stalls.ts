@@ -210,7 +210,8 @@ export class StallMonitor {
   #mayDetach(run: Run, posted: Pending, waited: number): boolean {
     const isFinalResponse = (posted.call.code ?? 0) >= 200;
     if (isFinalResponse || this.#detached.hasRoomAfter(posted)) return true;
-    return !run.hasDetached && (waited >= doubtfulWait || this.#detached.isStuck(posted.to));
+    // A run's first answer is safe as long as the receiver's next message will be held back.
+    return !run.hasDetached && waited >= doubtfulWait && !this.#detached.isStuck(posted.to);
   }
 }
 

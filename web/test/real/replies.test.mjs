@@ -10,6 +10,11 @@ const several = (t, count) => Promise.all(Array.from({ length: count }, () => no
 const queued = (runtime, count) => until(async () => (await runtime.stats()).waiting === count);
 const ignore = () => {};
 const relayedFrame = 2;
+const deferred = () => {
+  const parts = {};
+  parts.promise = new Promise((resolve, reject) => Object.assign(parts, { resolve, reject }));
+  return parts;
+};
 const styles = {
   listener: (runtime, handle) => runtime.on("message", handle),
   async loop(runtime, handle) {
@@ -126,6 +131,22 @@ test("a stream that is larger than the receiver's queue waits for it, and loses 
   });
   await Promise.all([streamed, behind]);
   assert.equal(parts, 30);
+});
+
+test("awaited sends to a reader that pauses are all delivered", async (t) => {
+  const [server, client] = await several(t, 2);
+  const count = 200;
+  const { promise: finished, resolve, reject } = deferred();
+  server.on("warning", ({ text }) => reject(new Error(text)));
+  server.on("message", (m) => server.send(m.from, new Uint8Array(100_000)).catch(reject));
+  let got = 0;
+  client.on("message", async () => {
+    got++;
+    if (got === 1) await sleep(2500); // longer than the server holds back a client's messages
+    if (got === count) resolve();
+  });
+  await Promise.all([finished, ...Array.from({ length: count }, (_, i) => client.send(server.address, i))]);
+  assert.equal(got, count);
 });
 
 test("a room's answers to a member that takes nothing hold up no other", async (t) => {
