@@ -16,11 +16,6 @@ type registration struct {
 	tries     uint64
 }
 
-// steadyRetries is how often a name that is taken is retried at a fixed interval before the backoff applies. These
-// retries span the 10 s for which a node reserves a dead owner's name, so that a restarted program gets its name back
-// before requests time out.
-const steadyRetries = 6
-
 type registrationPhase uint8
 
 const (
@@ -86,7 +81,8 @@ func (reg *registration) answered(a *RegistryAnswered) {
 		}
 		r.resolver.SetRefused(reg.name, !reg.isSubscription())
 		reg.retryLater(denied)
-		if a.Code == codeForbidden && reg.tries <= steadyRetries {
+		if a.Code == codeForbidden {
+			// No backoff: a program's next run may wait for long, and requests wait from when the name is free.
 			r.timers.set(reg, r.now+r.numbers.Again)
 		}
 	default:
