@@ -189,6 +189,17 @@ func (t *routeTable) locate(runtime address.Address) (r *route, local *session, 
 	return nil, nil, nil
 }
 
+// tellPeers sends a message to all clients with a handle for a runtime.
+func (t *routeTable) tellPeers(runtime address.Address, e message.Envelope) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r := t.byURL[runtime]; r != nil {
+		for c := range r.named {
+			c.post(e)
+		}
+	}
+}
+
 func (t *routeTable) hasSession(runtime address.Address) bool {
 	_, local, remote := t.locate(runtime)
 	return local != nil || remote != nil

@@ -43,6 +43,9 @@ type Config struct {
 	CutOff        func() bool                                            // this node has lost contact with its cluster
 	Assigned      func(address.Address) bool                             // the address's entries are this node's to expire
 	ClockTrusted  func() bool                                            // Now agrees with the other nodes' clocks
+
+	// TellPeers sends a message to the clients of this node that exchange frames with a runtime. It may be nil.
+	TellPeers func(runtime address.Address, e message.Envelope)
 }
 
 // A Registry records which runtime owns each name. Its methods are safe for concurrent use.
@@ -326,6 +329,11 @@ func (r *Registry) notify(bus engine.Bus, before, after *engine.Entry) {
 	}
 	if _, err := bus.Publish(to, e.Append(nil)); err != nil {
 		r.Logger.Error("notification failed", "entity", entity.String(), "error", err)
+	}
+	// An owner that gives its name up may still be connected, so nothing else stops its peers from sending there.
+	givenUp := wasLive && after != nil && !after.Live && !after.Absent
+	if givenUp && r.TellPeers != nil {
+		r.TellPeers(before.Runtime, e)
 	}
 }
 
