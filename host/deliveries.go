@@ -116,7 +116,7 @@ func (d *deliveries) deliver(e *engine.Deliver) {
 	}
 	endpoint := d.loop.endpoints.get(e.At())
 	if endpoint == nil {
-		d.loop.tell(&engine.DeliveryRefused{Delivery: e.Delivery, Reason: string(NoListener)})
+		d.loop.endpoints.refuseAbsent(m, e.Delivery)
 		return
 	}
 	m.endpoint = endpoint

@@ -17,6 +17,7 @@ type endpointTable struct {
 	loop      *loop
 	byAddress map[address.Address]*Endpoint
 	warned    map[address.Address]bool
+	handsOver bool // the runtime has left its names to its next run
 	acks      heldAcks
 }
 
@@ -69,8 +70,17 @@ func (t *endpointTable) remove(e *Endpoint) {
 	t.loop.claims.leave(e)
 	e.end()
 	for _, m := range e.mailbox.drain() {
-		t.loop.tell(&engine.DeliveryRefused{Delivery: m.delivery.Delivery, Reason: string(NoListener)})
+		t.refuseAbsent(m, m.delivery.Delivery)
 	}
+}
+
+// refuseAbsent refuses a message whose endpoint is gone.
+func (t *endpointTable) refuseAbsent(m *Message, delivery uint64) {
+	reason := string(NoListener)
+	if t.handsOver && m.local == 0 {
+		reason = "moved"
+	}
+	t.loop.tell(&engine.DeliveryRefused{Delivery: delivery, Reason: reason})
 }
 
 // refuse closes an endpoint that the core has refused. It ignores NameTaken, which claims reports from the node's

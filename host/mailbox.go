@@ -16,6 +16,7 @@ type mailbox struct {
 	queue   []*Message
 	popped  int // how many messages at the front of queue were already taken
 	workers []*worker
+	stopped bool   // workers get no further message
 	busy    int    // how many workers have a message
 	begun   uint64 // how many messages workers have taken
 
@@ -102,6 +103,9 @@ func (mb *mailbox) pop(w *worker) *Message {
 	mb.mu.Lock()
 	defer mb.mu.Unlock()
 	mb.finish(w)
+	if mb.stopped {
+		return nil
+	}
 	w.message = mb.takeUnpaused()
 	if w.message == nil {
 		return nil

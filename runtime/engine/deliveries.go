@@ -165,6 +165,8 @@ func refusalCode(reason string) uint8 {
 	switch reason {
 	case "no-listener":
 		return session.RefuseNoListener
+	case "moved":
+		return session.RefuseMoved
 	case "refused":
 		return session.RefuseForbidden
 	}

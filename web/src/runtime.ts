@@ -194,6 +194,14 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
     return this.#client.close();
   }
 
+  /**
+   * Closes for a deploy: running listeners get 10 s to finish, and all other messages go to the next owner of this
+   * runtime's names (docs/addresses.md, "Deploying a backend").
+   */
+  drain(): Promise<void> {
+    return this.#client.drain();
+  }
+
   [Symbol.asyncIterator](): AsyncIterator<MessageAt<App, Own>, undefined> {
     return this.#own[Symbol.asyncIterator]();
   }

@@ -17,6 +17,7 @@ import { closeTime } from "../layers/waiting.ts";
 import type { SavedSession } from "../storage/saved-session.ts";
 import type { FirstStub } from "../transport/carriers.ts";
 import { AddressAdvice } from "./address-advice.ts";
+import { finishListeners, handOverNames } from "./drain.ts";
 import { EndpointTable } from "./endpoints.ts";
 import type { Emitter } from "./events.ts";
 import type { Inbox } from "./inbox.ts";
@@ -74,6 +75,7 @@ export class Client {
   #unwatchPage: (() => void) | undefined;
   #closing: Promise<void> | undefined;
   #stopping: Promise<void> | undefined;
+  #handsOver = false;
 
   constructor(options: ClientOptions) {
     const { home, act, emitter } = options;
@@ -207,6 +209,14 @@ export class Client {
     return Promise.resolve(this.#closing ?? this.#stopping);
   }
 
+  /** Closes after the running listeners, and leaves all other messages to the next run. */
+  async drain(): Promise<void> {
+    await finishListeners(this.#applicationInboxes());
+    // A saved session keeps the key, and with it the names and the waiting messages.
+    if (!this.ended) this.#handsOver = !this.options.act;
+    await this.close();
+  }
+
   /** Stops at once. Everything pending is rejected with `error`. */
   stop(error: HyrouteError): Promise<void> {
     this.ended ??= error;
@@ -228,12 +238,13 @@ export class Client {
     );
     for (const inbox of this.#inboxes()) {
       for (const run of inbox.runs) this.#answer(run.delivery);
-      if (!this.port.inboxes.has(inbox)) this.endpoints.end(inbox, error);
+      if (!this.port.inboxes.has(inbox) && !this.#handsOver) this.endpoints.end(inbox, error);
     }
     sends.push(...this.#stalls.outstanding);
     const leaving = this.layers.close(error);
     if (sends.length > 0) await waitAtMost(closeTime, Promise.allSettled(sends));
     if (leaving) await leaving;
+    if (this.#handsOver && !this.#stopping) await handOverNames(this, this.#applicationInboxes());
     this.loop.push({ verb: "closing" });
     this.loop.flush();
     await this.stop(error);
@@ -257,6 +268,10 @@ export class Client {
   // Includes closed endpoints whose listener is still running.
   #inboxes(): Set<Inbox> {
     return new Set([...this.endpoints.list(), ...this.#stalls.inboxes]);
+  }
+
+  #applicationInboxes(): Inbox[] {
+    return this.endpoints.list().filter((inbox) => !this.port.inboxes.has(inbox));
   }
 
   #createBridge(first: FirstStub): Bridge {
@@ -301,7 +316,7 @@ export class Client {
   #answer(delivery: Delivery, refusal?: string): void {
     // The runtime's messages to itself are about to be rejected as `closed`, like all its others.
     if (refusal && this.ended && delivery.message.path === "local") return;
-    this.#dispatcher.answer(delivery, refusal);
+    this.#dispatcher.answer(delivery, this.#handsOver && refusal === "no-listener" ? "moved" : refusal);
   }
 
   readonly #hide = (): void => {

@@ -41,6 +41,7 @@ export function contentOf({ id, type, body }: Json): Content {
 /** The error response for a discarded message, if its sender should get one. */
 export function refusalOf({ id, type, from, to }: Json, reason: string): Json | undefined {
   if (reason === "echo" || reason === "too-many" || !requestTypes.test(type)) return undefined;
-  const [code, desc] = reason === "no-listener" ? [404, "nobody listens here"] : [403, "refused"];
+  const absent = reason === "no-listener" || reason === "moved";
+  const [code, desc] = absent ? [404, "nobody listens here"] : [403, "refused"];
   return { id, type: "response", from: to, to: from, body: { code, desc, description: desc } };
 }

@@ -1,0 +1,124 @@
+package host
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hyroute/hyroute/host/internal/layer"
+	"github.com/hyroute/hyroute/runtime/address"
+)
+
+const (
+	drainListenerTime  = 10 * time.Second
+	drainNodeTime      = 5 * time.Second
+	drainCheckInterval = 10 * time.Millisecond
+	// drainLingerTime is longer than a round trip on a slow link, after which no peer sends to the old owner any more.
+	drainLingerTime = 2 * time.Second
+)
+
+// Drain is Close for a deploy. Running listeners get 10 s to finish, and all other messages go to the next owner of the
+// runtime's names. With Options.Store they stay in the store for the next run instead. See docs/addresses.md.
+func (r *Runtime) Drain() error {
+	var named []*Endpoint
+	r.onLoop(func(l *loop) { named = slices.DeleteFunc(l.endpoints.all(), (*Endpoint).isNameless) })
+	for _, e := range named {
+		e.mailbox.stop()
+	}
+	r.awaitOnLoop(drainListenerTime, func(*loop) bool { return !slices.ContainsFunc(named, (*Endpoint).isBusy) })
+	if r.options.Store == "" {
+		// Peers accept messages from a name only while it is this runtime's, so the last ones go first.
+		r.layers.close() // Close returns its error
+		r.awaitOnLoop(layer.Grace, func(l *loop) bool { return l.outbox.waiting == 0 })
+		r.handOverNames(named)
+	}
+	return r.Close()
+}
+
+// handOverNames gives up the names of these endpoints, and stays to turn away the messages that are still on their way.
+func (r *Runtime) handOverNames(endpoints []*Endpoint) {
+	if !r.links.get(r.Domain()).open {
+		return // the node frees the names by itself
+	}
+	from, err := r.Register(r.URL()+"/hyroute.drain", nil)
+	if err != nil {
+		return // the runtime has closed, or drains already
+	}
+	ask := func(kind string, body map[string]any) *Sent {
+		return r.PostRequest(Draft{From: from.Address(), To: "global://registry", Type: kind, Value: body})
+	}
+	// Unlike a deletion, this update makes the node tell the runtime's peers.
+	disconnected := map[string]string{"status": "disconnected"}
+	updates := map[string]*Sent{}
+	for _, e := range endpoints {
+		if name := e.at().Entity().String(); updates[name] == nil {
+			updates[name] = ask("update", map[string]any{"resource": name, "value": disconnected})
+		}
+	}
+	r.onLoop(func(l *loop) {
+		l.endpoints.handsOver = true
+		for _, e := range endpoints {
+			unregisterInput{e}.apply(l)
+		}
+	})
+	awaitNode(slices.Collect(maps.Values(updates))...)
+	select {
+	case <-time.After(drainLingerTime):
+	case <-r.done:
+	}
+	// The answer comes behind what the node has passed on, however late the node or the link is.
+	awaitNode(ask("read", map[string]any{"resource": r.URL()}))
+}
+
+// awaitNode waits a limited time for the node's answers, whatever they are.
+func awaitNode(requests ...*Sent) {
+	ctx, cancel := context.WithTimeout(context.Background(), drainNodeTime)
+	defer cancel()
+	for _, request := range requests {
+		request.Response(ctx)
+	}
+}
+
+// onLoop runs do on the loop and waits for it. It reports false if the runtime has closed instead.
+func (r *Runtime) onLoop(do func(*loop)) bool {
+	ran := make(chan struct{})
+	r.inbox.put(task(func(l *loop) {
+		do(l)
+		close(ran)
+	}))
+	select {
+	case <-ran:
+		return true
+	case <-r.done:
+		return false
+	}
+}
+
+// awaitOnLoop waits until a condition holds, the limit has passed, or the runtime has closed.
+func (r *Runtime) awaitOnLoop(limit time.Duration, condition func(*loop) bool) {
+	for end := time.Now().Add(limit); time.Now().Before(end); time.Sleep(drainCheckInterval) {
+		holds := false
+		running := r.onLoop(func(l *loop) { holds = condition(l) })
+		if holds || !running {
+			return
+		}
+	}
+}
+
+// isNameless reports whether the endpoint has no entry in the registry, and so no next owner.
+func (e *Endpoint) isNameless() bool { return e.at().Class() != address.Entity }
+
+// isBusy reports whether a worker is handling one of the endpoint's messages.
+func (e *Endpoint) isBusy() bool {
+	e.mailbox.mu.Lock()
+	defer e.mailbox.mu.Unlock()
+	return slices.ContainsFunc(e.mailbox.workers, func(w *worker) bool { return w.message != nil })
+}
+
+// stop keeps all waiting and later messages from the workers.
+func (mb *mailbox) stop() {
+	mb.mu.Lock()
+	defer mb.mu.Unlock()
+	mb.stopped = true
+}

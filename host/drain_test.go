@@ -1,0 +1,89 @@
+package host_test
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/node/server"
+)
+
+// delayed returns a router with this delay in each direction.
+func delayed(n *bubble.Node, delay time.Duration) *testbed.Router {
+	router := n.StartRouter()
+	router.Up.SetShape(testbed.Shape{Delay: delay})
+	router.Down.SetShape(testbed.Shape{Delay: delay})
+	return router
+}
+
+// Each client makes one request, at its own moment of the deploy. So some requests are running, some wait for the
+// listener, and some come from clients that no refusal has told of the move.
+func TestDrainLeavesEachRequestToExactlyOneRun(t *testing.T) {
+	const clients, interval = 200, 25 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		n := bubble.Start(t, server.Config{})
+		var handled [2]atomic.Int64
+		listener := func(run int) host.Listener {
+			return func(m *host.Message) {
+				if m.Text() != "first contact" {
+					handled[run].Add(1)
+					time.Sleep(interval + 5*time.Millisecond)
+				}
+				m.Reply(m.Text())
+			}
+		}
+		old := n.ConnectThrough(delayed(n, 2*interval), host.Options{Name: "backend", Listener: listener(0)})
+		backend := old.Address()
+		var askers []*host.Runtime
+		for range clients {
+			me := n.ConnectThrough(delayed(n, 50*time.Millisecond), host.Options{})
+			_, err := me.Request(t.Context(), backend, "first contact")
+			testbed.Check(t, err)
+			askers = append(askers, me)
+		}
+		options := host.Options{Name: "backend", Listener: listener(1), NoDirect: true, Dial: n.Network.Dial}
+		next, err := host.Connect(context.Background(), n.StartRouter().URL, options)
+		testbed.Check(t, err)
+		defer next.Close()
+		time.Sleep(time.Minute) // the new run must not slow its attempts down meanwhile
+
+		var requests sync.WaitGroup
+		for i, me := range askers {
+			requests.Go(func() {
+				time.Sleep(time.Duration(i) * interval)
+				began := time.Now()
+				answer, err := me.Request(t.Context(), backend, fmt.Sprint(i))
+				if took := time.Since(began); err != nil || answer.Text() != fmt.Sprint(i) || took > 4*time.Second {
+					t.Errorf("request %d: %v after %v", i, err, took)
+				}
+			})
+		}
+		time.Sleep(time.Second)
+		testbed.Check(t, old.Drain())
+		requests.Wait()
+		if before, after := handled[0].Load(), handled[1].Load(); before == 0 || after == 0 || before+after != clients {
+			t.Errorf("the runs handled %d and %d requests, want %d between them", before, after, clients)
+		}
+	})
+}
+
+func TestDrainDoesNotWaitForAnAbsentNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := bubble.Start(t, server.Config{})
+		me := n.Connect(host.Options{Name: "backend"})
+		n.Close()
+		time.Sleep(time.Second)
+		began := time.Now()
+		testbed.Check(t, me.Drain())
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("Drain took %v", took)
+		}
+	})
+}

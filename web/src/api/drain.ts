@@ -1,0 +1,38 @@
+// The steps that `drain` adds to `close`. host/drain.go has the same ones.
+import { nameOf } from "../base/address.ts";
+import { startTimer, waitAtMost } from "../base/async.ts";
+import type { Client } from "./client.ts";
+import type { Inbox } from "./inbox.ts";
+
+const listenerTime = 10_000;
+const nodeTime = 5000;
+const checkInterval = 10;
+// Longer than a round trip on a slow link, after which no peer sends to the old owner any more.
+const lingerTime = 2000;
+
+const sleep = (delay: number): Promise<void> => new Promise((resolve) => startTimer(delay, resolve));
+
+/** Stops calling the listeners of these inboxes, and waits a limited time for the calls that have begun. */
+export async function finishListeners(inboxes: Inbox[]): Promise<void> {
+  for (const inbox of inboxes) inbox.concurrency = 0;
+  const isBusy = (): boolean => inboxes.some((inbox) => inbox.runs.length > 0);
+  const end = performance.now() + listenerTime;
+  while (isBusy() && performance.now() < end) await sleep(checkInterval);
+}
+
+/** Gives up the names of these inboxes, and stays to turn away the messages that are still on their way. */
+export async function handOverNames({ sender, endpoints, options, port }: Client, inboxes: Inbox[]): Promise<void> {
+  if (!port.node().connected) return; // the node frees the names by itself
+  const { url } = options.home;
+  const from = endpoints.open(`${url}/hyroute.drain`).address;
+  const ask = (type: "read" | "update", body: object): Promise<void> =>
+    waitAtMost(nodeTime, sender.request(from, "global://registry", body, { type }));
+  const names = inboxes.filter(({ address }) => !address.startsWith(url)).map(({ address }) => nameOf(address));
+  // Unlike a deletion, this update makes the node tell the runtime's peers.
+  const updates = [...new Set(names)].map((resource) => ask("update", { resource, value: { status: "disconnected" } }));
+  for (const inbox of inboxes) endpoints.close(inbox);
+  await Promise.all(updates);
+  await sleep(lingerTime);
+  // The answer comes behind what the node has passed on, however late the node or the link is.
+  await ask("read", { resource: url });
+}

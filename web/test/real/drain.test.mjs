@@ -1,0 +1,59 @@
+// A deploy with `drain`. host/drain_test.go is the same in Go, and e2e/guides has it under load.
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileStore } from "../../dist/node.js";
+import { collect, open, sharedNode } from "./clients.mjs";
+
+const node = sharedNode();
+
+/** Drains a backend while it handles one request and another waits. Returns the promises of both answers. */
+async function drainBusy(t, old) {
+  const [started, gate] = [collect(), collect()];
+  old.on("message", async (message) => {
+    started.add();
+    await gate;
+    await message.reply("old");
+  });
+  const client = await node.join(t);
+  const answers = [1, 2].map(async (value) => (await client.request(old.address, value)).value);
+  await started;
+  while ((await old.stats()).waiting === 0) await sleep(10);
+  const drained = old.drain();
+  gate.add();
+  await drained;
+  return answers;
+}
+
+test("a running listener answers, and a waiting request goes to the next run", async (t) => {
+  const old = await node.join(t, { name: "busy" });
+  const next = await open(t, node.url, { name: "busy", warning() {} });
+  next.on("message", (message) => message.reply("next"));
+  assert.deepEqual(await Promise.all(await drainBusy(t, old)), ["old", "next"]);
+});
+
+test("with a store, the waiting request stays for the next run", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "hyroute-"));
+  const answers = await drainBusy(t, await node.join(t, { name: "stored", store: fileStore(folder) }));
+  const next = await node.join(t, { name: "stored", store: fileStore(folder) });
+  t.after(() => rmSync(folder, { recursive: true }));
+  next.on("message", (message) => message.reply("next"));
+  assert.deepEqual(await Promise.all(answers), ["old", "next"]);
+});
+
+test("a quiet client forgets the old run while that is still connected", async (t) => {
+  const old = await node.join(t, { name: "quiet" });
+  old.on("message", (message) => message.reply("old"));
+  const told = collect();
+  const watch = (line) => {
+    if (/registration-notified.*quiet/.test(line)) told.add();
+  };
+  const client = await node.join(t, { trace: watch });
+  await client.request(old.address, 1);
+  const drained = old.drain().then(() => "closed");
+  assert.equal(await Promise.race([told.then(() => "told"), drained]), "told");
+  await drained;
+});
