@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/hyroute/hyroute/bench/internal/cputime"
 )
 
 // cpuTimes are what processes have used so far, by their numbers.
@@ -81,10 +81,11 @@ func cpuOf(roots ...int) (cpuTimes, error) {
 		for at != 0 && !wanted[at] {
 			at = parents[at]
 		}
-		// The clock of clock_getcpuclockid(3) counts nanoseconds, where /proc has steps of 10 ms.
-		var used unix.Timespec
-		if at != 0 && unix.ClockGettime(int32(^id<<3|2), &used) == nil {
-			times[id] = time.Duration(used.Nano())
+		if at == 0 {
+			continue
+		}
+		if used, err := cputime.Of(id); err == nil {
+			times[id] = used
 		}
 	}
 	return times, nil
