@@ -215,7 +215,7 @@ test-rest: needs-clients needs-filesystems needs-monitoring test-tools workerd b
 	@status=0; \
 	$(MAKE) -k -j2 timed-e2e idle-integration-sequential idle-test-32bit || status=1; \
 	$(MAKE) -k -j2 MODE=durable $(addprefix timed-,package interop edge scenarios monitoring) || status=1; \
-	$(MAKE) -k -j1 $(addprefix timed-,integration-concurrent integration-web compat endurance) && exit $$status
+	$(MAKE) -k -j1 $(addprefix timed-,integration-concurrent integration-web guides compat endurance) && exit $$status
 
 bin/logs/unit-%.json: bin/gotest $(go_sources) $(wildcard *.go) $(call sources,e2e scenarios wasm,-name '*.go')
 	@$(MAKE) unit-$* TIER=unit
@@ -230,6 +230,10 @@ integration-sequential: bin/logs/unit-sequential.json
 
 integration-web: test-tools
 	cd web && npm run --silent test:real
+
+# Each guide mostly waits, so three share the processors.
+guides: build
+	node --test --test-reporter=spec --test-concurrency=3 e2e/guides/$(or $(GUIDE),*).test.mjs
 
 edge: test-tools workerd
 	cd e2e/workerd && npm test
@@ -272,7 +276,7 @@ idle-%:
 
 ## Benchmarks
 
-bench: ## run benchmarks; BENCH=p2p, door, machine, edge, yjs, destinations or node (see bench/README.md)
+bench: ## run benchmarks; BENCH=p2p, door, machine, edge, yjs, requests, destinations or node (see bench/README.md)
 	@bench/run
 
 bench/dist/.built: bench/$(installed) web/dist/.built $(call sources,bench,-name '*.js' -o -name '*.mjs')

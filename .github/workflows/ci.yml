@@ -22,7 +22,7 @@ jobs:
         targets:
           - check
           - test integration-concurrent integration-sequential RACE=1
-          - integration-web
+          - integration-web guides
           - edge compat scenarios monitoring test-32bit TIER=integration
           - interop package MODE=durable TIER=integration
           - e2e endurance TIER=integration

@@ -1,0 +1,15 @@
+import { execFile } from "node:child_process";
+import { join } from "node:path";
+import { test } from "node:test";
+import { promisify } from "node:util";
+import { greeter } from "./readme.mjs";
+import { root } from "./stage.mjs";
+import { putToWork } from "./story.mjs";
+
+test("README.md in Go", (t) =>
+  putToWork(t, async (stage) => {
+    const source = stage.write("main.go", stage.block("README.md", "go", "package main"));
+    const binary = join(stage.folder, "hello");
+    await promisify(execFile)("go", ["build", "-o", binary, source], { cwd: root });
+    return greeter(stage, [binary]);
+  }));

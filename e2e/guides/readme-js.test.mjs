@@ -1,0 +1,9 @@
+import { test } from "node:test";
+import { greeter } from "./readme.mjs";
+import { putToWork } from "./story.mjs";
+
+test("README.md in JavaScript", (t) =>
+  putToWork(t, (stage) => {
+    stage.write("hello.mjs", stage.block("README.md", "js", "connect("));
+    return greeter(stage, [process.execPath, "hello.mjs"]);
+  }));
