@@ -7,6 +7,7 @@
 //	FIRST_SEED=17 SEEDS=1 go test ./e2e/internal/apitest -run Seeds -v    # one seed, with its steps and events
 //	go test ./e2e/internal/apitest -run Seeds -release "$(compat/release 0.1.0)" -v
 //	SEEDS=200 go test ./e2e/internal/apitest -run Features -release "$(compat/release 0.2.0)" -v
+//	SEEDS=200 go test ./e2e/internal/apitest -run Crowds    # many callers on one listener
 //	FIRST_SEED=17 SEEDS=1 go test ./e2e/internal/apitest -run Features -steps 2,5    # shrink a failure
 //
 // A seed fixes the program but not the scheduling, so a failure may need -count to recur. With -release, TestSeeds

@@ -20,6 +20,7 @@ const (
 	leaked     = "something is left after close"
 	badHistory = "history violation"
 	wrong      = "wrong outcome"
+	wrongPath  = "wrong path or needless dial"
 )
 
 // findings collects the failures of all seeds by kind.

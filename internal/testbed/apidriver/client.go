@@ -122,6 +122,10 @@ func (c *client) connect(o control.Options) (err error) {
 				c.emit(control.Event{Kind: control.Reset, Peer: event.Peer})
 			case host.Gap:
 				c.emit(control.Event{Kind: control.Gap, Peer: event.Peer})
+			case host.PeerChanged:
+				if event.Status == "in-progress" {
+					c.emit(control.Event{Kind: control.Dialled, Peer: event.Peer})
+				}
 			}
 		}
 	})

@@ -73,6 +73,7 @@ const (
 	Reset    = "reset"
 	Gap      = "gap"
 	Warning  = "warning"
+	Dialled  = "dialled" // Go only: an attempt at a direct connection with Peer has begun
 
 	// In the events of a room, To is the ID of the own membership, and From that of the other one.
 	Members     = "members" // the list has changed
