@@ -16,6 +16,10 @@ type registration struct {
 	tries     uint64
 }
 
+// steadyRetries is how often a name that is taken is retried at a fixed interval before the backoff applies. These
+// retries span the five minutes for which a deploy may keep both runs, because requests wait from when the name is free.
+const steadyRetries = 150
+
 type registrationPhase uint8
 
 const (
@@ -81,8 +85,7 @@ func (reg *registration) answered(a *RegistryAnswered) {
 		}
 		r.resolver.SetRefused(reg.name, !reg.isSubscription())
 		reg.retryLater(denied)
-		if a.Code == codeForbidden {
-			// No backoff: a program's next run may wait for long, and requests wait from when the name is free.
+		if a.Code == codeForbidden && reg.tries <= steadyRetries {
 			r.timers.set(reg, r.now+r.numbers.Again)
 		}
 	default:

@@ -7,11 +7,11 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-func TestTakenNameIsRetriedWithoutBackoff(t *testing.T) {
+func TestTakenNameIsRetriedSteadilyBeforeBackingOff(t *testing.T) {
 	e, name := bounded(t, func(*Numbers) {}), address.MustParse("hyperty://d/taken")
 	events := []Event{&EndpointRegistered{Address: name}}
 	var attempts []Instant
-	for second := range Instant(20) {
+	for second := range Instant(320) {
 		now := 10 + second*1000
 		for _, r := range find[*RegisterEndpoint](e.Step(now, events...)) {
 			if r.Address == name {
@@ -21,7 +21,12 @@ func TestTakenNameIsRetriedWithoutBackoff(t *testing.T) {
 		}
 		events = nil
 	}
-	if want := []Instant{0, 2, 4, 6, 8, 10, 12, 14, 16, 18}; !slices.Equal(attempts, want) {
+	var want []Instant
+	for second := Instant(0); second <= 300; second += 2 {
+		want = append(want, second)
+	}
+	want = append(want, 310)
+	if !slices.Equal(attempts, want) {
 		t.Errorf("attempts at %v s, want %v", attempts, want)
 	}
 }
