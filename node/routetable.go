@@ -2,6 +2,8 @@ package node
 
 import (
 	"crypto/subtle"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,13 +31,15 @@ type route struct {
 	leftAt      atomic.Int64                 // when a socket last ended, in seconds since 1970
 
 	// Guarded by routeTable.mu.
-	uses       int                          // references by handles and by directory.keep
-	named      map[*client]uint64           // the clients with a handle for this runtime, and their latest handle
-	session    *session                     // nil: no session at this node
-	stamp      uint64                       // the stamp under which the session is announced to the cluster, or 0
-	lastOpen   uint64                       // the stamp of the latest open at another node
-	upgradedAt time.Time                    // of the latest socket that has logged in, at any node, by this node's clock
-	login      *auth.Login                  // latest login, at this node or imported from another; may be nil
+	uses       int                // references by handles and by directory.keep
+	named      map[*client]uint64 // the clients with a handle for this runtime, and their latest handle
+	session    *session           // nil: no session at this node
+	stamp      uint64             // the stamp under which the session is announced to the cluster, or 0
+	lastOpen   uint64             // the stamp of the latest open at another node
+	upgradedAt time.Time          // of the latest socket that has logged in, at any node, by this node's clock
+	login      *auth.Login        // latest login, at this node or imported from another; may be nil
+	toldSince  time.Time          // see maxToldNames
+	toldNames  int
 	signalled  map[address.Address]struct{} // runtimes that may have a direct connection to this one
 }
 
@@ -189,15 +193,41 @@ func (t *routeTable) locate(runtime address.Address) (r *route, local *session, 
 	return nil, nil, nil
 }
 
-// tellPeers sends a message to all clients with a handle for a runtime.
+// A runtime's peers are told of at most maxToldNames names that it gives up in toldNamesWindow, because the node does
+// not know which of them a peer uses. They learn of the others from the runtime's refusals.
+const (
+	maxToldNames    = 16
+	toldNamesWindow = time.Minute
+)
+
+// tellPeers sends the news of a name that a runtime has given up to the clients with a handle for that runtime. A
+// client whose buffer is full misses it.
 func (t *routeTable) tellPeers(runtime address.Address, e message.Envelope) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if r := t.byURL[runtime]; r != nil {
-		for c := range r.named {
-			c.post(e)
+	r, peers := t.peersToTell(runtime)
+	text := e.Append(nil)
+	for _, c := range peers {
+		if c.mayMessage(r) {
+			c.out.text(text)
 		}
 	}
+}
+
+func (t *routeTable) peersToTell(runtime address.Address) (*route, []*client) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.byURL[runtime]
+	if r == nil {
+		return nil, nil
+	}
+	if time.Since(r.toldSince) >= toldNamesWindow {
+		r.toldSince = time.Now()
+		r.toldNames = 0
+	}
+	r.toldNames++
+	if r.toldNames > maxToldNames {
+		return r, nil
+	}
+	return r, slices.Collect(maps.Keys(r.named))
 }
 
 func (t *routeTable) hasSession(runtime address.Address) bool {
