@@ -11,7 +11,9 @@ import (
 )
 
 const (
-	drainListenerTime  = 10 * time.Second
+	drainListenerTime = 10 * time.Second
+	// drainReplyTime is shorter, because a client may have vanished unnoticed, and all others wait meanwhile.
+	drainReplyTime     = 5 * time.Second
 	drainNodeTime      = 5 * time.Second
 	drainCheckInterval = 10 * time.Millisecond
 	// drainLingerTime is longer than a round trip on a slow link, after which no peer sends to the old owner any more.
@@ -26,7 +28,9 @@ func (r *Runtime) Drain() error {
 	for _, e := range named {
 		e.mailbox.stop()
 	}
+	began := time.Now()
 	r.awaitOnLoop(drainListenerTime, func(*loop) bool { return !slices.ContainsFunc(named, (*Endpoint).isBusy) })
+	r.awaitOnLoop(drainReplyTime-time.Since(began), repliesSettled)
 	if r.options.Store == "" {
 		// Peers accept messages from a name only while it is this runtime's, so the last ones go first.
 		r.layers.close() // Close returns its error
@@ -109,16 +113,29 @@ func (r *Runtime) awaitOnLoop(limit time.Duration, condition func(*loop) bool) {
 // isNameless reports whether the endpoint has no entry in the registry, and so no next owner.
 func (e *Endpoint) isNameless() bool { return e.at().Class() != address.Entity }
 
-// isBusy reports whether a worker is handling one of the endpoint's messages.
+// repliesSettled reports whether no reply is on its way to a peer that may still be connected.
+func repliesSettled(l *loop) bool {
+	for _, p := range l.outbox.posted.all() {
+		if p.reply && !p.settled && !l.stalls.offline[p.replyPeer] {
+			return false
+		}
+	}
+	return true
+}
+
+// isBusy reports whether a worker is handling one of the endpoint's messages, or a response may yet follow.
 func (e *Endpoint) isBusy() bool {
 	e.mailbox.mu.Lock()
 	defer e.mailbox.mu.Unlock()
-	return slices.ContainsFunc(e.mailbox.workers, func(w *worker) bool { return w.message != nil })
+	return e.mailbox.busy > 0 || e.mailbox.open.any()
 }
 
-// stop keeps all waiting and later messages from the workers.
+// stop keeps other runtimes' messages from the workers. Local ones pass, because a running listener may need them.
 func (mb *mailbox) stop() {
 	mb.mu.Lock()
 	defer mb.mu.Unlock()
 	mb.stopped = true
+	if mb.paused == nil {
+		mb.paused = map[string][]*Message{}
+	}
 }

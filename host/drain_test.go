@@ -74,6 +74,39 @@ func TestDrainLeavesEachRequestToExactlyOneRun(t *testing.T) {
 	})
 }
 
+func TestDrainFinishesTheWorkThatHasBegun(t *testing.T) {
+	for name, listener := range map[string]func(me *host.Runtime, m *host.Message){
+		"in another goroutine": func(_ *host.Runtime, m *host.Message) {
+			time.AfterFunc(7*time.Second, func() { m.Reply("answer") })
+		},
+		"with a local request": func(me *host.Runtime, m *host.Message) {
+			time.Sleep(time.Second)
+			me.Request(context.Background(), "hyperty://"+me.Domain()+"/helper", "help")
+			m.Reply("answer")
+		},
+		"with a reply on a stalled link": func(_ *host.Runtime, m *host.Message) { m.Reply(make([]byte, 900_000)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := bubble.Start(t, server.Config{})
+				old := n.Connect(host.Options{Name: "backend"})
+				old.Listen(func(m *host.Message) { listener(old, m) })
+				_, err := old.Register("helper", func(m *host.Message) { m.Reply("help") })
+				testbed.Check(t, err)
+				client, router := n.ConnectRouted(host.Options{})
+				router.Down.SetShape(testbed.Shape{Delay: 50 * time.Millisecond})
+				request := client.PostRequest(host.Draft{To: old.Address(), Value: "question", AnswerWithin: 9 * time.Second})
+				time.Sleep(80 * time.Millisecond)
+				router.Down.Stall(4 * time.Second)
+				time.Sleep(100 * time.Millisecond)
+				testbed.Check(t, old.Drain())
+				_, err = request.Response(t.Context())
+				testbed.Check(t, err)
+			})
+		})
+	}
+}
+
 func TestDrainDoesNotWaitForAnAbsentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := bubble.Start(t, server.Config{})

@@ -16,9 +16,10 @@ type mailbox struct {
 	queue   []*Message
 	popped  int // how many messages at the front of queue were already taken
 	workers []*worker
-	stopped bool   // workers get no further message
+	stopped bool   // workers get only local messages
 	busy    int    // how many workers have a message
 	begun   uint64 // how many messages workers have taken
+	open    openRequests
 
 	answers    map[*call]struct{}    // see watchAnswer
 	holdUp     *layer.HoldUpMonitor  // nil at the endpoints of layers and nodes
@@ -103,9 +104,6 @@ func (mb *mailbox) pop(w *worker) *Message {
 	mb.mu.Lock()
 	defer mb.mu.Unlock()
 	mb.finish(w)
-	if mb.stopped {
-		return nil
-	}
 	w.message = mb.takeUnpaused()
 	if w.message == nil {
 		return nil
@@ -134,6 +132,7 @@ func (mb *mailbox) finish(w *worker) {
 		return
 	}
 	mb.busy--
+	mb.open.add(m)
 	w.sender.Add(-1)
 	if m.key == "" {
 		return

@@ -104,7 +104,8 @@ func (mb *mailbox) takeUnpaused() *Message {
 		mb.queue[mb.popped] = nil
 		mb.popped++
 		earlier, paused := mb.paused[m.From]
-		if !paused {
+		withheld := mb.stopped && m.local == 0
+		if !paused && !withheld {
 			return m
 		}
 		mb.paused[m.From] = append(earlier, m)

@@ -37,14 +37,15 @@ type Message struct {
 	content      message.Content
 	runtime      *Runtime
 	endpoint     *Endpoint
-	delivery     engine.DeliveryTaken // the acknowledgement, with the core's delivery number
-	local        uint64               // the message's number in the outbox, if this runtime sent it
-	key          string               // the ordering key in a mailbox with concurrency
-	acknowledged atomic.Bool          // the message was acknowledged
-	replied      atomic.Bool          // a final response was posted
-	ackHeld      bool                 // see heldAcks; only the loop uses it
-	generation   uint8                // the generation of the core that delivered the message
-	plain        bool                 // the message came as plain JSON, so its response is plain JSON too
+	delivery     engine.DeliveryTaken       // the acknowledgement, with the core's delivery number
+	local        uint64                     // the message's number in the outbox, if this runtime sent it
+	key          string                     // the ordering key in a mailbox with concurrency
+	acknowledged atomic.Bool                // the message was acknowledged
+	replied      atomic.Bool                // a final response was posted
+	openIn       atomic.Pointer[openPeriod] // see openRequests
+	ackHeld      bool                       // see heldAcks; only the loop uses it
+	generation   uint8                      // the generation of the core that delivered the message
+	plain        bool                       // the message came as plain JSON, so its response is plain JSON too
 }
 
 // requestID returns the ID of a request, or 0 for any other message.
@@ -154,7 +155,7 @@ func (m *Message) reply(code uint64, d Draft) *Sent {
 	d.From = m.To
 	d.To = m.From
 	if !m.content.Request {
-		return m.runtime.post(d, func(_ *message.Content, p *posted) { p.reply = true })
+		return m.runtime.post(d, func(_ *message.Content, p *posted) { p.repliesTo(m) })
 	}
 	return m.runtime.post(d, func(c *message.Content, p *posted) {
 		c.Type = message.Response
@@ -163,13 +164,19 @@ func (m *Message) reply(code uint64, d Draft) *Sent {
 		c.Code = code
 		p.event.Plain = m.plain
 		p.event.Response = true
-		p.reply = true
+		p.repliesTo(m)
 		if code >= 200 {
 			m.replied.Store(true)
+			m.endOpen()
 			p.final = true
 			p.ends = m
 		}
 	})
+}
+
+func (p *posted) repliesTo(m *Message) {
+	p.reply = true
+	p.replyPeer = m.peer
 }
 
 // errorReason returns the reason given in an error response, prefixed with ": ". The reason is a text body, or the

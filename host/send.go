@@ -226,6 +226,7 @@ type posted struct {
 	settled      bool
 	storedClosed bool     // sent.stored has been closed
 	reply        bool     // made by Message.Reply
+	replyPeer    string   // the runtime that a reply goes to, if known
 	ends         *Message // the request of a final response, until the loop has the response
 	final        bool     // a final response
 	stall        *stall   // set if the sender's wait ended early; see stalls

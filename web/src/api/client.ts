@@ -10,7 +10,7 @@ import { probeId } from "../core/call.ts";
 import { Dispatcher, type Handover } from "../core/dispatcher.ts";
 import type { Home } from "../core/home.ts";
 import { Loop } from "../core/loop.ts";
-import { Outbox } from "../core/outbox.ts";
+import { Outbox, type Posted } from "../core/outbox.ts";
 import { Queries } from "../core/queries.ts";
 import type { Delivery } from "../core/run.ts";
 import { closeTime } from "../layers/waiting.ts";
@@ -211,7 +211,8 @@ export class Client {
 
   /** Closes after the running listeners, and leaves all other messages to the next run. */
   async drain(): Promise<void> {
-    await finishListeners(this.#applicationInboxes());
+    const isReply = ({ call }: Posted): boolean => !!call?.replyTo && !this.#stalls.isGone(call.replyTo.peer);
+    await finishListeners(this.#applicationInboxes(), () => this.sender.pending(isReply));
     // A saved session keeps the key, and with it the names and the waiting messages.
     if (!this.ended) this.#handsOver = !this.options.act;
     await this.close();

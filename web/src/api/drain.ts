@@ -5,6 +5,8 @@ import type { Client } from "./client.ts";
 import type { Inbox } from "./inbox.ts";
 
 const listenerTime = 10_000;
+// Shorter, because a client may have vanished unnoticed, and all others wait meanwhile.
+const replyTime = 5000;
 const nodeTime = 5000;
 const checkInterval = 10;
 // Longer than a round trip on a slow link, after which no peer sends to the old owner any more.
@@ -12,12 +14,16 @@ const lingerTime = 2000;
 
 const sleep = (delay: number): Promise<void> => new Promise((resolve) => startTimer(delay, resolve));
 
-/** Stops calling the listeners of these inboxes, and waits a limited time for the calls that have begun. */
-export async function finishListeners(inboxes: Inbox[]): Promise<void> {
-  for (const inbox of inboxes) inbox.concurrency = 0;
-  const isBusy = (): boolean => inboxes.some((inbox) => inbox.runs.length > 0);
-  const end = performance.now() + listenerTime;
-  while (isBusy() && performance.now() < end) await sleep(checkInterval);
+/**
+ * Stops calling the listeners of these inboxes, and waits a limited time for the work that has begun. `replies` returns
+ * a promise for each reply that is on its way.
+ */
+export async function finishListeners(inboxes: Inbox[], replies: () => Promise<unknown>[]): Promise<void> {
+  for (const inbox of inboxes) inbox.stop();
+  const began = performance.now();
+  const timeLeft = (limit: number): number => Math.max(began + limit - performance.now(), 0);
+  while (inboxes.some((inbox) => inbox.busy) && timeLeft(listenerTime) > 0) await sleep(checkInterval);
+  await waitAtMost(timeLeft(replyTime), Promise.allSettled(replies()));
 }
 
 /** Gives up the names of these inboxes, and stays to turn away the messages that are still on their way. */

@@ -16,6 +16,7 @@ import {
   untrackRun,
 } from "../core/run.ts";
 import type { Message } from "../base/message.ts";
+import { OpenRequests } from "./open-requests.ts";
 
 // An iterator that is dropped without `return` never ends its run, so only the latest ones are remembered.
 const maxLoops = 16;
@@ -59,6 +60,9 @@ export class Inbox {
   #newListener = false;
   #draining = false;
   #holdUp: HoldUpMonitor | undefined;
+  #openRequests: OpenRequests | undefined;
+  // The messages that `stop` keeps from the listeners.
+  #withheld: Delivery[] | undefined;
 
   constructor(address: string, hooks: InboxHooks) {
     this.address = address;
@@ -70,10 +74,36 @@ export class Inbox {
     return this.#listeners.length > 0 || this.#running.length > 0 ? this.#running : this.#loops;
   }
 
+  /** Whether a listener is running, or may yet respond to a request. */
+  get busy(): boolean {
+    return this.runs.length > 0 || !!this.#openRequests?.any;
+  }
+
   push(delivery: Delivery): void {
     if (this.closed) return this.#hooks.answer(delivery, "no-listener");
-    this.queue.push(delivery);
+    this.#enqueue(delivery);
     this.drain();
+  }
+
+  /** Keeps other runtimes' messages from the listeners. Local ones pass, because a running listener may need them. */
+  stop(): void {
+    const queued = this.queue.list();
+    this.#withheld ??= [];
+    this.queue.clear();
+    for (const run of this.#running) this.queue.lock(run.delivery);
+    for (const delivery of queued) this.#enqueue(delivery);
+  }
+
+  #enqueue(delivery: Delivery): void {
+    if (this.#withheld && delivery.message.path !== "local") this.#withheld.push(delivery);
+    else this.queue.push(delivery);
+  }
+
+  #noteIfOpen(delivery: Delivery): void {
+    const { wantsReply, answered } = delivery.message;
+    if (!wantsReply || answered || delivery.responded) return;
+    this.#openRequests ??= new OpenRequests();
+    delivery.responded = this.#openRequests.add();
   }
 
   /** Adds a listener. Returns a function that removes it. */
@@ -133,14 +163,17 @@ export class Inbox {
 
   #endIteration(run: Run | undefined): void {
     endRun(this.#loops, run);
-    if (run) this.#acknowledgeIteration(run);
+    if (!run) return;
+    this.#acknowledgeIteration(run);
+    this.#noteIfOpen(run.delivery);
   }
 
   /** Refuses the queued messages and ends the iterators. Running listeners finish. */
   close(): void {
     this.closed = true;
     this.#listeners = [];
-    for (const delivery of this.queue.list()) this.#hooks.answer(delivery, "no-listener");
+    const waiting = [...this.queue.list(), ...(this.#withheld?.splice(0) ?? [])];
+    for (const delivery of waiting) this.#hooks.answer(delivery, "no-listener");
     this.queue.clear();
     this.acknowledgeIterations();
     this.#loops.splice(0).forEach(finishRun);
@@ -204,6 +237,7 @@ export class Inbox {
     endRun(this.#running, run);
     this.queue.finish(delivery);
     this.#hooks.answer(delivery);
+    this.#noteIfOpen(delivery);
   }
 
   readonly #failed = (cause: unknown): void => this.#hooks.failed(this, cause);

@@ -90,6 +90,11 @@ export class StallMonitor {
     runs.clear();
   }
 
+  /** Whether the node has reported that this runtime left. */
+  isGone(peer: string | undefined): boolean {
+    return this.#gone.has(peer);
+  }
+
   presence(peer: string, live: boolean): void {
     if (live) this.#gone.delete(peer);
     else if (this.#gone.add(peer).size > maxGonePeers) this.#gone.delete(this.#gone.values().next().value);

@@ -42,18 +42,22 @@ export class Dispatcher {
       this.answer({ delivery }, "unsupported-payload");
       return;
     }
-    // A final response tells the requester all that the acknowledgement would, so one frame carries both. With saved
-    // state the acknowledgement must wait: the next run gets a message again whose listener had not finished.
-    const acknowledges = content.id !== undefined && !this.#savesState;
-    const reply: SendReply = !acknowledges
-      ? this.#reply
-      : (from, to, value, options) => {
-          const sent = this.#reply(from, to, value, options);
-          if (handover.message.answered) this.answer(handover);
-          return sent;
-        };
+    const respond: SendReply = (from, to, value, options) => {
+      const sent = this.#reply(from, to, value, options);
+      if (handover.message.answered) this.#responded(handover);
+      return sent;
+    };
+    const reply = content.id === undefined ? this.#reply : respond;
     const handover: Handover = { message: new Message(arrival, content, reply), delivery, id: content.id, at };
     this.#queue.push(handover);
+  }
+
+  // A final response tells the requester all that the acknowledgement would, so one frame carries both. With saved state
+  // the acknowledgement must wait: the next run gets a message again whose listener had not finished.
+  #responded(request: Handover): void {
+    request.responded?.();
+    request.responded = undefined;
+    if (!this.#savesState) this.answer(request);
   }
 
   /** Acknowledges or refuses a delivery. Only the first answer counts. */

@@ -8,6 +8,8 @@ export interface Delivery {
   delivery: number;
   /** The request ID, for requests and responses. */
   readonly id?: number | undefined;
+  /** Called at the final response to a request. */
+  responded?: (() => void) | undefined;
 }
 
 /** The endpoint that a run belongs to. */

@@ -35,6 +35,23 @@ test("a running listener answers, and a waiting request goes to the next run", a
   assert.deepEqual(await Promise.all(await drainBusy(t, old)), ["old", "next"]);
 });
 
+test("a response that follows its listener, and needs a local request, is waited for", async (t) => {
+  const [old, client] = [await node.join(t), await node.join(t)];
+  const [started, gate] = [collect(), collect()];
+  const helper = old.register("drain-helper", (message) => message.reply("helped"));
+  old.on("message", (message) => {
+    started.add();
+    void gate.then(async () => message.reply((await old.request(helper.address, 0)).value));
+  });
+  const answer = client.request(old.address, 0);
+  await started;
+  const drained = old.drain();
+  await sleep(100); // without the wait, the runtime would be closing by now
+  gate.add();
+  assert.equal((await answer).value, "helped");
+  await drained;
+});
+
 test("with a store, the waiting request stays for the next run", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "hyroute-"));
   const answers = await drainBusy(t, await node.join(t, { name: "stored", store: fileStore(folder) }));
