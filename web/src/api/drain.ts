@@ -1,8 +1,18 @@
 // The steps that `drain` adds to `close`. host/drain.go has the same ones.
 import { nameOf } from "../base/address.ts";
 import { startTimer, waitAtMost } from "../base/async.ts";
-import type { Client } from "./client.ts";
+import type { EndpointTable } from "./endpoints.ts";
 import type { Inbox } from "./inbox.ts";
+import type { RuntimePort } from "./port.ts";
+import type { Sender } from "./sender.ts";
+
+/** What a handover needs of the client. */
+interface Parts {
+  readonly sender: Sender;
+  readonly endpoints: EndpointTable;
+  readonly port: RuntimePort;
+  readonly options: { readonly home: { readonly url: string } };
+}
 
 const listenerTime = 10_000;
 // Shorter, because a client may have vanished unnoticed, and all others wait meanwhile.
@@ -27,7 +37,7 @@ export async function finishListeners(inboxes: Inbox[], replies: () => Promise<u
 }
 
 /** Gives up the names of these inboxes, and stays to turn away the messages that are still on their way. */
-export async function handOverNames({ sender, endpoints, options, port }: Client, inboxes: Inbox[]): Promise<void> {
+export async function handOverNames({ sender, endpoints, options, port }: Parts, inboxes: Inbox[]): Promise<void> {
   if (!port.node().connected) return; // the node frees the names by itself
   const { url } = options.home;
   const from = endpoints.open(`${url}/hyroute.drain`).address;

@@ -38,10 +38,10 @@ test("a running listener answers, and a waiting request goes to the next run", a
 test("a response that follows its listener, and needs a local request, is waited for", async (t) => {
   const [old, client] = [await node.join(t), await node.join(t)];
   const [started, gate] = [collect(), collect()];
-  const helper = old.register("drain-helper", (message) => message.reply("helped"));
+  const lookup = old.register("drain-lookup", (message) => message.reply("helped"));
   old.on("message", (message) => {
     started.add();
-    void gate.then(async () => message.reply((await old.request(helper.address, 0)).value));
+    void gate.then(async () => message.reply((await old.request(lookup.address, 0)).value));
   });
   const answer = client.request(old.address, 0);
   await started;

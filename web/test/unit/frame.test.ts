@@ -33,7 +33,7 @@ test("envelopes are read as they are written", () => {
 
 test("what is no envelope is not read", () => {
   const name = nameEnvelope(1, "runtime://b.example/r");
-  for (const bytes of [[], [1], [9, 1, 2], [3, 1], [3, 1, ...Array(26).fill(0)], [2, 0x40], [...name.slice(0, -1)], [...name, 0], [1, 0, 0], [1, 0x50, 0, 0], [1, 1, 1, 0xff]]) {
+  for (const bytes of [[], [1], [9, 1, 2], [3, 1], [3, 1, ...Array(26).fill(0)], [2, 0x40], [...name.slice(0, -1)], [...name, 0], [1, 0, 0], [1, 0x80, 8, 0, 0, 0], [1, 1, 1, 0xff]]) {
     assert.equal(readEnvelope(Uint8Array.from(bytes)), undefined, String(bytes));
   }
 });
