@@ -17,7 +17,7 @@ type registration struct {
 }
 
 // steadyRetries is how often a name that is taken is retried at a fixed interval before the backoff applies. These
-// retries span the five minutes for which a deploy may keep both runs, because requests wait from when the name is free.
+// retries span the five minutes for which a deploy may keep both runs, because requests wait once the name is free.
 const steadyRetries = 150
 
 type registrationPhase uint8

@@ -7,11 +7,11 @@ import "github.com/hyroute/hyroute/runtime/order"
 // the limit, and that only refuses its messages.
 
 const (
-	// evictedShare divides the sessions that may go. One such part is dropped at a time, so that a search is rare.
+	// evictedShare divides a set of sessions. Up to one such part is dropped at a time, so that a search is rare.
 	evictedShare = 16
 	// overLimitShare divides Numbers.Sessions, and gives the number of further sessions that only refuse messages.
 	overLimitShare = 20
-	// searchPause is the time, in ms, for which a full table is not searched again after a search that found nothing.
+	// searchPause is the least time, in ms, between two searches of a full table.
 	searchPause = 1000
 	// manyLanes is the number of sessions with one peer above which that peer probably takes ever new lanes.
 	manyLanes = 64
@@ -34,6 +34,26 @@ func (p *peer) session(t *Table, key Key) *Session {
 		t.forgetIfUnused(p)
 		return nil
 	}
+	return p.admit(t, key)
+}
+
+// sessionForPost is like session, but a full table still has room for a peer that it has admitted. The answer to that
+// peer's request may need a session of its own.
+func (p *peer) sessionForPost(t *Table, key Key) *Session {
+	s := p.session(t, key)
+	if s != nil || len(p.sessions) >= t.numbers.PeerSessions {
+		return s
+	}
+	for _, other := range p.sessions {
+		if !other.in.overLimit {
+			return p.admit(t, key)
+		}
+	}
+	return nil
+}
+
+// admit creates the session with that key, or ends its refusals.
+func (p *peer) admit(t *Table, key Key) *Session {
 	s := p.withKey(key)
 	if s == nil {
 		return p.addSession(t, key)
@@ -92,17 +112,16 @@ func (t *Table) makeRoom(p *peer) bool {
 			return false
 		}
 	}
-	if t.server.enabled || t.sessions.Len()-t.admission.overLimit < t.numbers.Sessions {
-		return true
-	}
-	if t.now < t.admission.nextSearch {
-		return false
-	}
-	evicted := t.evict(t.sessions.Values(), func(s *Session) bool { return !s.in.overLimit && t.expendable(s) })
-	if !evicted {
+	if t.full() && t.now >= t.admission.nextSearch {
 		t.admission.nextSearch = t.now + searchPause
+		candidates := evictable(t.sessions.Values(), t.expendable)
+		t.forgetOldest(candidates, min(len(candidates), 1+t.sessions.Len()/evictedShare))
 	}
-	return evicted
+	return !t.full()
+}
+
+func (t *Table) full() bool {
+	return !t.server.enabled && t.sessions.Len()-t.admission.overLimit >= t.numbers.Sessions
 }
 
 // makeRoomToRefuse is makeRoom for a session that is over the limit.
@@ -123,7 +142,7 @@ func (s *Session) unused() bool { return s.idle() || s.peer.gone && !s.awaited()
 // the session has been unused for so long that the peer sends a restart probe before its next message. Even then, a
 // peer that is known to be connected keeps its default lane.
 func (t *Table) expendable(s *Session) bool {
-	if !s.unused() {
+	if s.in.overLimit || !s.unused() {
 		return false
 	}
 	if s.finished() {
@@ -151,14 +170,18 @@ func (p *peer) watched() bool {
 
 // evict drops the least recently used of the sessions that may go, and reports whether there were any.
 func (t *Table) evict(sessions []*Session, mayGo func(*Session) bool) bool {
-	var candidates []*Session
+	candidates := evictable(sessions, mayGo)
+	t.forgetOldest(candidates, (len(candidates)+evictedShare-1)/evictedShare)
+	return len(candidates) > 0
+}
+
+func evictable(sessions []*Session, mayGo func(*Session) bool) (candidates []*Session) {
 	for _, s := range sessions {
 		if !s.carriesPings() && mayGo(s) {
 			candidates = append(candidates, s)
 		}
 	}
-	t.forgetOldest(candidates, (len(candidates)+evictedShare-1)/evictedShare)
-	return len(candidates) > 0
+	return candidates
 }
 
 // carriesPings reports whether the session must stay, because the PINGs of the peer's data channels need one.

@@ -43,7 +43,7 @@ func (b *bulk) update(t *Table, s *Session) bool {
 		least = bulkBegins
 	}
 	switch {
-	case b.barred || s.handshake.superseded || s.tx.allowedPaths() != Relay|Direct:
+	case b.barred || s.handshake.superseded || s.key.Set != Relay|Direct:
 		b.until = 0
 	case s.tx.backlog(t) >= least:
 		b.until = t.now + bulkLinger
@@ -123,7 +123,7 @@ func (tx *transmitter) preferred(t *Table) *path {
 	if _, relay := tx.session.peer.racePaths(); tx.bulk.moved && relay != nil {
 		return relay
 	}
-	return tx.session.peer.choose(t, tx.allowedPaths())[0]
+	return tx.session.peer.choose(t, tx.session.key.Set)[0]
 }
 
 func (b *bulk) snapshot(c *snapshot.Codec, p *peer) {

@@ -24,7 +24,6 @@ type clientWorld struct {
 	outcomes map[uint64]Settled
 	arrived  map[*Table]int
 	resets   map[*Table]int
-	frames   int
 }
 
 func newClientWorld(t *testing.T, numbers Numbers) *clientWorld {
@@ -110,7 +109,6 @@ func (c *clientWorld) run(table *Table) {
 }
 
 func (c *clientWorld) forward(from *Table, a *Transmit) (deliver func()) {
-	c.frames++
 	to := c.tables[from.relay(serverStub).named[a.Handle]]
 	head := slices.Clone(a.Head)
 	size := 0
@@ -213,12 +211,12 @@ func TestModelAFullBackendKeepsItsClients(t *testing.T) {
 				c.resets[client] = 0
 			case got.Outcome != PeerFull || got.Maybe || served[client] || c.arrived[client] != answers:
 				t.Fatalf("seed %d: %+v for a client that was served before: %t", seed, got, served[client])
-			case len(served) < limit-manyLanes:
+			case 2*len(served) < limit-manyLanes-2: // a client takes two sessions if only one end has data channels
 				t.Fatalf("seed %d: a newcomer was refused beside only %d clients", seed, len(served))
 			default:
 				refusals++
 			}
-			if size := c.backend.sessions.Len(); size > limit+limit/overLimitShare || len(c.backend.peers) > size {
+			if size := c.backend.sessions.Len(); size > limit+limit/overLimitShare+1 || len(c.backend.peers) > size {
 				t.Fatalf("seed %d: %d sessions and %d peers", seed, size, len(c.backend.peers))
 			}
 		}
@@ -243,7 +241,8 @@ func TestDepartedPeersAreLimitedBelowAFullTable(t *testing.T) {
 		c.disconnect(client)
 		c.pass(3600_000 / 4)
 	}
-	if departed := c.backend.sessions.Len() - len(quiet); departed > numbers.Dormant+c.backend.sessions.Len()/evictedShare {
+	size := c.backend.sessions.Len()
+	if departed := size - len(quiet); departed > numbers.Dormant+size/evictedShare {
 		t.Errorf("%d sessions of departed peers", departed)
 	}
 	for _, client := range quiet {
@@ -260,53 +259,16 @@ func TestAnEarlierReleaseIsRefusedWithACodeThatItKnows(t *testing.T) {
 	}
 }
 
-func TestAnswersUseTheRequestsSessionIfOneEndHasNoChannels(t *testing.T) {
+func TestAHelloSaysWhetherItsRunHasDataChannels(t *testing.T) {
 	for _, backendLacks := range []bool{true, false} {
 		c := newClientWorld(t, DefaultNumbers())
 		client := c.addClient()
 		c.backend.SetRelayOnly(backendLacks)
 		client.SetRelayOnly(!backendLacks)
 		c.ask(client, "")
-		c.frames = 0
-		c.ask(client, "")
-		if c.frames != 3 || c.backend.sessions.Len() != 1 || c.arrived[client] != 2 {
-			t.Errorf("%t: %d frames, %d sessions, %d answers", backendLacks, c.frames, c.backend.sessions.Len(), c.arrived[client])
-		}
 		if client.RelayOnly(c.backend.self) != backendLacks || c.backend.RelayOnly(client.self) == backendLacks {
 			t.Errorf("%t: an end is mistaken about the other's data channels", backendLacks)
 		}
-	}
-}
-
-// A message for the relay alone is in flight in the session for all paths, when its sender restarts with data channels.
-func TestASharedSessionStaysOnTheRelayUntilItIsIdle(t *testing.T) {
-	p := newPair(t)
-	table := p.sides[0]
-	table.SetRelayOnly(true)
-	p.post(1, 1, 10)
-	p.until(p.now + 1000)
-	post := func(msg uint64) {
-		table.Advance(p.now)
-		m := Message{Msg: msg, From: p.urls[0], To: p.urls[1], Size: 10, Deadline: p.now + 30_000}
-		table.Post(p.urls[1], Key{Set: Relay}, relayStub, m)
-		p.run(0)
-	}
-	p.dead[relayStub] = true
-	post(1)
-	table.SetRelayOnly(false)
-	p.channel()
-	post(2)
-	p.until(p.now + 3000)
-	if len(p.got[1]) != 0 || table.sessions.Len() != 1 {
-		t.Fatalf("%d messages have passed a dead relay, in %d sessions", len(p.got[1]), table.sessions.Len())
-	}
-	clear(p.dead)
-	p.until(p.now + 10_000)
-	post(3)
-	p.post(0, 4, 10)
-	p.until(p.now + 1000)
-	if want := []bool{false, false, true, false}; !slices.Equal(p.paths[1], want) {
-		t.Errorf("arrived directly: %v, want %v", p.paths[1], want)
 	}
 }
 

@@ -281,7 +281,6 @@ func (p *peer) prepare(t *Table) {
 		p.checkLanePaths(t)
 	}
 	for _, s := range p.active() {
-		p.stopServingBoth(t, s)
 		s.tx.choosePaths(t)
 	}
 }

@@ -198,7 +198,7 @@ func (tx *transmitter) maySend(t *Table, pt *path) bool {
 
 // sendLastChunks sends what a closing session can still number.
 func (tx *transmitter) sendLastChunks(t *Table) {
-	tx.use = tx.session.peer.choose(t, tx.allowedPaths()) // a path in use may have closed in this step
+	tx.use = tx.session.peer.choose(t, tx.session.key.Set) // a path in use may have closed in this step
 	tx.bulk = bulk{}
 	for tx.out.part == nil && tx.session.hasChunkReady(t) {
 		sent := tx.sendOutOfTurn(t)

@@ -17,7 +17,7 @@ type relay struct {
 	grant       grant                      // limits the rate of bulk data that could use a data channel instead
 	waiting     scheduler                  // peers that have more to send when the relay has room
 	lastDefined uint64                     // the outgoing handle that was defined last
-	granted     uint64                     // the highest outgoing handle that the node has allowed on this socket; 0: the usual one
+	granted     uint64                     // the highest handle that the node has granted on this socket; 0: none
 	cached      uint64                     // cache: the outgoing handle that was looked up last
 	out         map[address.Address]uint64 // outgoing handles by URL
 	named       []address.Address          // URLs by outgoing handle
@@ -74,7 +74,7 @@ func (t *Table) RelayOpened(stub uint64) {
 		pt.flight.restart()
 		for _, s := range p.sessions {
 			s.tx.lostBy(t, pt)
-			if best := p.choose(t, s.tx.allowedPaths())[0]; best != nil && best.relay != nil {
+			if best := p.choose(t, s.key.Set)[0]; best != nil && best.relay != nil {
 				s.suspectRestart() // without a socket, the node could not report that the peer left
 			}
 		}

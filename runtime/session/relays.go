@@ -148,7 +148,7 @@ func (pt *path) forbidden(t *Table, outcome Outcome) {
 		s.out.probe.mayBeLost(t)
 		// Once the node has returned all frames of a new stream, its messages are certainly not delivered.
 		moreToCome := !s.handshake.knows && s.out.probe.frames > 0 && s.tx.rto == 0
-		if (s.out.queue.len() > 0 || s.out.base+1 < s.out.next) && !moreToCome && !s.peer.hasPath(t, s.tx.allowedPaths()) {
+		if (s.out.queue.len() > 0 || s.out.base+1 < s.out.next) && !moreToCome && !s.peer.hasPath(t, s.key.Set) {
 			s.abandon(t, outcome)
 		}
 	}

@@ -46,7 +46,7 @@ func (s *Session) receive(t *Table, pt *path, h *frame.Header, number uint64, si
 	}
 	if h.Long {
 		hs.noteOffer(t, &h.Hello)
-		s.peer.noteRelayOnly(t, h.Hello.Features&frame.FeatureRelayOnly != 0)
+		s.peer.relayOnly = h.Hello.Features&frame.FeatureRelayOnly != 0
 		s.out.limits.windowChanged()
 	}
 	s.applyReport(t, h, dst, have, moved, isNew, bound)

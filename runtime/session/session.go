@@ -9,8 +9,6 @@ type Session struct {
 	key     Key
 	lastUse uint64
 
-	servesBoth bool // it also takes the messages of the lane's other session that may use the relay; see keyFor
-
 	handshake handshake
 	out       sendHalf
 	in        receiveHalf

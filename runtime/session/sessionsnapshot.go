@@ -97,7 +97,7 @@ func (t *Table) snapshotSession(c *snapshot.Codec, s *Session) {
 	}
 	if c.Since(18) {
 		overLimit := in.overLimit
-		for _, v := range []*bool{&s.servesBoth, &hs.offer.refuseFull, &out.peerFull, &overLimit} {
+		for _, v := range []*bool{&hs.offer.refuseFull, &out.peerFull, &overLimit} {
 			c.Bool(v)
 		}
 		in.setOverLimit(t, overLimit)

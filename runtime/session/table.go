@@ -173,7 +173,7 @@ func (t *Table) id() uint64 {
 // "too-big" or "superseded".
 func (t *Table) Post(url address.Address, key Key, stub uint64, m Message) (reason string) {
 	p := t.peer(url, stub)
-	s := p.session(t, p.keyFor(t, key))
+	s := p.sessionForPost(t, key)
 	if s == nil {
 		return "too-many"
 	}

@@ -76,7 +76,7 @@ func (tx *transmitter) choosePaths(t *Table) {
 	s := tx.session
 	var use pathList
 	if !s.handshake.superseded {
-		use = s.peer.choose(t, tx.allowedPaths())
+		use = s.peer.choose(t, s.key.Set)
 	}
 	why := s.peer.pathReason
 	if s.peer.race != nil {

@@ -52,8 +52,8 @@ export class Dispatcher {
     this.#queue.push(handover);
   }
 
-  // A final response tells the requester all that the acknowledgement would, so one frame carries both. With saved state
-  // the acknowledgement must wait: the next run gets a message again whose listener had not finished.
+  // A final response tells the requester all that the acknowledgement would, so one frame carries both. With saved
+  // state the acknowledgement must wait: the next run gets a message again whose listener had not finished.
   #responded(request: Handover): void {
     request.responded?.();
     request.responded = undefined;
