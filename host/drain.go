@@ -61,7 +61,7 @@ func (r *Runtime) handOverNames(endpoints []*Endpoint) {
 		}
 	}
 	r.onLoop(func(l *loop) {
-		l.endpoints.handsOver = true
+		l.endpoints.beginHandover()
 		for _, e := range endpoints {
 			unregisterInput{e}.apply(l)
 		}
@@ -116,7 +116,7 @@ func (e *Endpoint) isNameless() bool { return e.at().Class() != address.Entity }
 // repliesSettled reports whether no reply is on its way to a peer that may still be connected.
 func repliesSettled(l *loop) bool {
 	for _, p := range l.outbox.posted.all() {
-		if p.reply && !p.settled && !l.stalls.offline[p.replyPeer] {
+		if p.reply && !p.settled && !l.stalls.isOffline(p.replyPeer) {
 			return false
 		}
 	}

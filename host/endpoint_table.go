@@ -57,6 +57,9 @@ func (t *endpointTable) register(e *Endpoint) *Error {
 	return nil
 }
 
+// beginHandover makes the refusals of closed endpoints say that their names have moved.
+func (t *endpointTable) beginHandover() { t.handsOver = true }
+
 func (t *endpointTable) holdAck(m *Message) { t.acks.add(m) }
 
 func (t *endpointTable) endTurn() { t.acks.endTurn(t.loop) }

@@ -138,6 +138,8 @@ func (s *stalls) presenceChanged(peer string, live bool) {
 	}
 }
 
+func (s *stalls) isOffline(peer string) bool { return s.offline[peer] }
+
 // release makes a blocked call return.
 func (s *stalls) release(l *loop, c *call) {
 	defer close(c.released)

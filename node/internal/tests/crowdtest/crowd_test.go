@@ -38,11 +38,11 @@ func countEvents[E host.Event](t *testing.T, r *host.Runtime, count *atomic.Int6
 	}()
 }
 
-func TestMoreSessionsAndPeersThanAClientHolds(t *testing.T) {
+func TestTheServicesKeepThousandsOfSessionsAndPeers(t *testing.T) {
 	tier.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		const clients, topics, rounds = frame.MaxHandle + 100, 4, 2
-		if n := engine.DefaultNumbers(); clients*(topics+1) <= max(n.Session.Sessions, n.Peerings, n.Lookups) {
+		if n := engine.DefaultNumbers(); clients*(topics+1) <= max(n.Session.Dormant, n.Peerings, n.Lookups) {
 			t.Fatal("the crowd fits into a default table")
 		}
 		node := bubble.Start(t, server.Config{})
