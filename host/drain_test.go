@@ -107,6 +107,46 @@ func TestDrainFinishesTheWorkThatHasBegun(t *testing.T) {
 	}
 }
 
+// The crashed run cannot have seen these requests, so none may fail as if it had.
+func TestRequestsAfterACrashReachTheNextRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := bubble.Start(t, server.Config{})
+		options := host.Options{Name: "backend", Listener: func(m *host.Message) { m.Reply("answer") }}
+		old, router := n.ConnectRouted(options)
+		var clients []*host.Runtime
+		for i := range 120 {
+			me := n.ConnectThrough(delayed(n, 400*time.Millisecond), host.Options{})
+			clients = append(clients, me)
+			switch i % 3 {
+			case 0:
+				_, err := me.Request(t.Context(), old.Address(), "earlier")
+				testbed.Check(t, err)
+			case 1:
+				_, err := me.Explain(t.Context(), old.Address()) // it knows the owner, but has no session
+				testbed.Check(t, err)
+			}
+		}
+		time.Sleep(time.Second)
+		router.PointAt("ws://127.0.0.1:1/ws")
+		router.Cut()
+		options.NoDirect = true
+		options.Dial = n.Network.Dial
+		next, err := host.Connect(context.Background(), n.StartRouter().URL, options)
+		testbed.Check(t, err)
+		defer next.Close()
+		var requests sync.WaitGroup
+		for i, me := range clients {
+			requests.Go(func() {
+				time.Sleep(time.Duration(1+i) * 100 * time.Millisecond)
+				if _, err := me.Request(t.Context(), old.Address(), "question"); err != nil {
+					t.Errorf("client %d of kind %d: %v", i, i%3, err)
+				}
+			})
+		}
+		requests.Wait()
+	})
+}
+
 func TestDrainDoesNotWaitForAnAbsentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := bubble.Start(t, server.Config{})

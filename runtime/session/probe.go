@@ -120,6 +120,10 @@ func (out *sendHalf) noteReturned(q frame.Quote, barred bool) {
 	switch x := &out.probe; {
 	case q.Src == out.handshake.inc && x.frames > 0:
 		x.frames--
+		if x.frames == 0 && !barred { // hold the chunks, because each repeat would put them in doubt until its return
+			x.returned = out.seen + 1
+			x.through = out.next - 1
+		}
 	case barred:
 	case q.Tag != out.handshake.tag().out || q.First <= max(x.resent, out.seen) || q.Last >= out.next:
 	case x.returned == 0:
