@@ -166,7 +166,7 @@ func (c *clientWorld) reloadBackend() {
 const latestFormat = 18
 
 // More clients come than the backend has room for, some leave, and one takes ever new lanes.
-func TestModelAFullBackendKeepsItsClients(t *testing.T) {
+func TestAFullBackendKeepsItsClients(t *testing.T) {
 	const limit = 120
 	refusals := 0
 	for seed := range tier.EachSeed(10) {

@@ -371,8 +371,8 @@ func TestModelTimedLazy(t *testing.T) {
 	checkTimed(t, true)
 }
 
-// TestModelLateRelay keeps the relay's round trip just within the 1.5 s that the guarantees cover.
-func TestModelLateRelay(t *testing.T) {
+// The relay's round trip stays just within the 1.5 s that the guarantees cover.
+func TestALateRelayDelaysNoMessageForLong(t *testing.T) {
 	tier.Integration(t)
 	const longestWait = 5000
 	sc := timedScenario{secs: 40, setup: func(m *timed) {
