@@ -33,7 +33,7 @@ const bounds = {
   "web/src/layers/rooms/stored/cursor.ts": { maxMarks: few },
   "web/src/layers/rooms/stored/room-log.ts": { maxEarlyWriters: few },
   "web/src/transport/encryption/encrypted-relay.ts": { maxDerived: 2 * few },
-  "web/src/transport/encryption/peer-table.ts": { maxDeparted: few },
+  "web/src/transport/encryption/peer-table.ts": { maxDeparted: few, keysPerHandle: 0 },
   "web/src/transport/peers.ts": { maxFailures: few },
   "web/src/transport/signalling.ts": { maxEarly: few },
 };

@@ -16,6 +16,7 @@ import { type Opened, Prekeys } from "./prekeys.ts";
 const offerInterval = 500;
 const rotationCheck = 60_000;
 const rotationRetry = 1000;
+const maxDerived = 16_384;
 const maxDecrypting = 32 * 1024 * 1024;
 const maxPrepared = 64;
 
@@ -240,7 +241,7 @@ export class EncryptedRelay extends Relay {
 
   #hasTooManyKeys(): boolean {
     const { derived } = this.#prekeys;
-    return derived >= this.#peers.limit || !!this.#storage?.isFull(derived);
+    return derived >= Math.max(maxDerived, this.#peers.raisedLimit) || !!this.#storage?.isFull(derived);
   }
 
   // It goes on while there is no socket.

@@ -2,7 +2,7 @@ import { type Bytes, hex } from "../../base/bytes.ts";
 import type { OutgoingFrame } from "../frame-buffers.ts";
 import type { SendKey } from "./frame-writer.ts";
 
-const minLimit = 16_384;
+const maxPeers = 16_384;
 // Each reconnect of a peer adds a key.
 const keysPerHandle = 4;
 // A peer that returns after it was dropped costs a lookup and a new send key.
@@ -64,16 +64,16 @@ export class PeerTable {
   // The latest peers that have left, oldest first. Some may be back.
   readonly #departed = new Set<string>();
   #heldBytes = 0;
-  #limit = minLimit;
+  #raisedLimit = 0;
 
-  /** The limit on the peers, and on the keys that they derive from one prekey. */
-  get limit(): number {
-    return this.#limit;
+  /** Replaces the limits on the peers, and on the keys that they derive from one prekey, if it is higher. */
+  get raisedLimit(): number {
+    return this.#raisedLimit;
   }
 
-  /** Raises the limit for a runtime that has so many handles, as a backend has one for each client. */
+  /** Raises the limits for a runtime that has so many handles, as a backend has one for each client. */
   fitHandles(count: number): void {
-    this.#limit = Math.max(this.#limit, keysPerHandle * count);
+    this.#raisedLimit = Math.max(this.#raisedLimit, keysPerHandle * count);
   }
 
   find(url: string): Peer | undefined {
@@ -87,7 +87,7 @@ export class PeerTable {
       peer.used = true;
       return peer;
     }
-    if (this.#peers.size >= this.#limit) this.#evict();
+    if (this.#peers.size >= Math.max(maxPeers, this.#raisedLimit)) this.#evict();
     peer = new Peer(url);
     this.#peers.set(url, peer);
     return peer;
