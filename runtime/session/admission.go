@@ -11,8 +11,8 @@ const (
 	evictedShare = 16
 	// overLimitShare divides Numbers.Sessions, and gives the number of further sessions that only refuse messages.
 	overLimitShare = 20
-	// searchPause is the least time, in ms, between two searches of a full table.
-	searchPause = 1000
+	// searchRate limits the time that a full table spends on searches, in sessions for each ms.
+	searchRate = 200
 	// manyLanes is the number of sessions with one peer above which that peer probably takes ever new lanes.
 	manyLanes = 64
 )
@@ -21,7 +21,7 @@ const (
 type admission struct {
 	overLimit  int    // sessions that only refuse messages
 	added      int    // sessions that were created since the last sweep
-	nextSearch uint64 // see searchPause
+	nextSearch uint64 // see searchRate
 }
 
 // session returns the session with that key, creating it if necessary. It returns nil if there is no room.
@@ -113,7 +113,7 @@ func (t *Table) makeRoom(p *peer) bool {
 		}
 	}
 	if t.full() && t.now >= t.admission.nextSearch {
-		t.admission.nextSearch = t.now + searchPause
+		t.admission.nextSearch = t.now + uint64(t.sessions.Len()/searchRate)
 		candidates := evictable(t.sessions.Values(), t.expendable)
 		t.forgetOldest(candidates, min(len(candidates), 1+t.sessions.Len()/evictedShare))
 	}

@@ -21,8 +21,9 @@ const bounds = {
   "node/senderhandles.go": { minReusedHandles: few, handleRetention: 0 },
   "runtime/engine/numbers.go": { Peerings: few, Flows: few, PerMinute: 100_000 },
   "runtime/resolver/numbers.go": { Entries: 4 * few },
+  "runtime/session/admission.go": { manyLanes: 3 * few },
   "runtime/session/handles.go": { minReusedHandles: few },
-  "runtime/session/numbers.go": { Sessions: 10 * few },
+  "runtime/session/numbers.go": { Sessions: 16 * few },
   "runtime/session/server.go": { serverPeerSessions: 14 },
   "web/src/api/stalls.ts": { maxGonePeers: few },
   "web/src/adapters/yjs/document-sync.ts": { maxLost: few },
@@ -42,7 +43,7 @@ const bounds = {
 function shrunkSource(file) {
   let source = readFileSync(join(tree, file), "utf8");
   for (const [name, value] of Object.entries(bounds[file] ?? {})) {
-    const definition = new RegExp(`(?<=\\b${name}(?::| +=) +)\\d[\\d_]*(?: \\* \\d+)*`);
+    const definition = new RegExp(`(?<=\\b${name}(?::| +=) +)\\d[\\d_]*(?: \\* \\d+)*`, "g");
     assert.ok(definition.test(source) || tree !== root, `${file} has no bound ${name}`);
     source = source.replace(definition, String(value));
   }
