@@ -159,6 +159,9 @@ func (s *Session) finished() bool {
 
 // watched reports whether a node would report the peer's departure, and has not done so.
 func (p *peer) watched() bool {
+	if p.leftNode {
+		return false
+	}
 	for _, pt := range p.relays {
 		_, named := pt.relay.out[p.url]
 		if (named || pt.checkAt != 0) && !pt.absent {

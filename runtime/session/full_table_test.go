@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/hyroute/hyroute/runtime/address"
+	"github.com/hyroute/hyroute/runtime/frame"
 )
 
 func TestAPeerSurvivesTheEvictionOfItsLastSession(t *testing.T) {
@@ -45,5 +46,31 @@ func TestRefusedPeersLeaveNoRecord(t *testing.T) {
 		if len(table.peers) != 1 {
 			t.Fatalf("after %s, the table has %d peers, want 1", name, len(table.peers))
 		}
+	}
+}
+
+// The node reports a departure once. If the peer's last frames come later on a data channel, no notice follows them.
+func TestAPeerThatLeftItsNodeIsNotTakenForConnected(t *testing.T) {
+	p := newPair(t)
+	p.both(1, 10)
+	p.channel()
+	p.until(p.now + 1000)
+	table := p.sides[0]
+	peer := table.peers[p.urls[1]]
+	p.dead[relayStub] = true
+	table.Advance(p.now)
+	table.Notice(relayStub, 1, frame.NoticeNoRuntime)
+	p.run(0)
+	p.until(p.now + 1000)
+	if peer.absent || peer.watched() {
+		t.Fatalf("heard on the channel: absent %t, watched %t", peer.absent, peer.watched())
+	}
+	clear(p.dead)
+	p.sides[1].Advance(p.now)
+	p.sides[1].RelayOpened(relayStub)
+	p.run(1)
+	p.until(p.now + 1000)
+	if !peer.watched() {
+		t.Error("the peer has returned to the node, and is not watched")
 	}
 }

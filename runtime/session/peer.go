@@ -20,6 +20,7 @@ type peer struct {
 	absent         bool       // all open relays have reported the peer absent
 	absentSince    uint64     // when the peer became absent; 0: it is not absent
 	gone           bool       // a Presence action has reported the peer gone
+	leftNode       bool       // it was absent, and has since been heard on a data channel at most
 	relayOnly      bool       // the peer's last hello said that its run has no data channels
 	pathReason     string     // reason for the last change of paths
 	race           *race      // nil before the first bulk data under a grant

@@ -112,6 +112,7 @@ func (pt *path) markAbsent(t *Table) {
 		}
 	}
 	pt.peer.absent = true
+	pt.peer.leftNode = true
 	for _, s := range pt.peer.sessions {
 		s.suspectRestart()
 	}

@@ -9,6 +9,9 @@ func (s *Session) receive(t *Table, pt *path, h *frame.Header, number uint64, si
 		return
 	}
 	s.peer.markPresent(t, "heard")
+	if pt.relay != nil {
+		s.peer.leftNode = false
+	}
 	s.lastUse = t.now
 	src := hs.pinc
 	dst := hs.inc

@@ -82,6 +82,7 @@ func (t *Table) snapshotPeer(c *snapshot.Codec, p *peer) {
 	c.Bool(&p.gone)
 	if c.Since(18) {
 		c.Bool(&p.relayOnly)
+		c.Bool(&p.leftNode)
 	}
 	c.String(&p.pathReason)
 	if c.Since(11) {
