@@ -23,7 +23,10 @@ const bounds = {
   "runtime/resolver/numbers.go": { Entries: 4 * few },
   "runtime/session/admission.go": { manyLanes: 3 * few },
   "runtime/session/handles.go": { minReusedHandles: few },
-  "runtime/session/numbers.go": { Sessions: 16 * few },
+  // A full table waits for the sum of these two before it drops a peer whose departure no node reports.
+  "runtime/session/idle.go": { retryTime: 1000 },
+  "runtime/session/probe.go": { probeAfterIdle: 1000 },
+  "runtime/session/numbers.go": { Sessions: 10 * few },
   "runtime/session/server.go": { serverPeerSessions: 14 },
   "web/src/api/stalls.ts": { maxGonePeers: few },
   "web/src/adapters/yjs/document-sync.ts": { maxLost: few },
@@ -43,7 +46,7 @@ const bounds = {
 function shrunkSource(file) {
   let source = readFileSync(join(tree, file), "utf8");
   for (const [name, value] of Object.entries(bounds[file] ?? {})) {
-    const definition = new RegExp(`(?<=\\b${name}(?::| +=) +)\\d[\\d_]*(?: \\* \\d+)*`, "g");
+    const definition = new RegExp(`(?<=\\b${name}(?::| +=) +)\\d[\\d_]*(?: \\* [\\d_]+)*`, "g");
     assert.ok(definition.test(source) || tree !== root, `${file} has no bound ${name}`);
     source = source.replace(definition, String(value));
   }
