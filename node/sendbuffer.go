@@ -125,9 +125,9 @@ func (b *sendBuffer) notice(about *route, handle uint64, reason byte, f []byte) 
 	limit := b.frameLimit
 	if f == nil {
 		limit += len(b.senders.routes) * (heldOverhead + len(envelope))
-	}
-	if b.essential && f == nil {
-		limit = math.MaxInt / 2
+		if b.essential {
+			limit = math.MaxInt / 2
+		}
 	}
 	b.add(&outgoing{sender: sender{peer: about}, kind: websocket.MessageBinary, data: envelope}, limit)
 }

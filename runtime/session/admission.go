@@ -2,7 +2,7 @@ package session
 
 import "github.com/hyroute/hyroute/runtime/order"
 
-// Admission decides whether a new session fits (session.md 4.6). A full table does not take a connected peer's session
+// Admission decides whether a new session fits (session.md 4.8). A full table does not take a connected peer's session
 // away, because that peer's next message would fail as after a restart. It gives the newcomer a session that is over
 // the limit, and that only refuses its messages.
 

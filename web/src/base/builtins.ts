@@ -118,3 +118,8 @@ export function builtin<Name extends keyof Builtins>(name: Name): Builtins[Name]
   if (!process?.getBuiltinModule) throw new Error(`hyroute needs Node.js 20.16 or later for node:${name}`);
   return process.getBuiltinModule(`node:${name}`);
 }
+
+/** Whether this is a runtime other than Node.js whose node:crypto is only an imitation. */
+export function imitatesNode(): boolean {
+  return ["Deno", "Bun", "WebSocketPair"].some((name) => name in globalThis);
+}

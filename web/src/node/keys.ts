@@ -1,5 +1,5 @@
 // Ed25519, SHA-256 and HPKE through node:crypto. WebCrypto in Node.js takes each step to another thread and back.
-import { builtin, type KeyObject, type NodeCrypto } from "../base/builtins.ts";
+import { builtin, imitatesNode, type KeyObject, type NodeCrypto } from "../base/builtins.ts";
 import { type Bytes, base64url, concat, fromBase64url, hex, utf8 } from "../base/bytes.ts";
 import type { Scheme } from "../base/keys.ts";
 import type { Decapsulate, PlatformKeys } from "../base/platform-keys.ts";
@@ -23,7 +23,7 @@ const smallOrder = new Set([
 
 /** Undefined where node:crypto is missing, only imitated, or lacks the curves. */
 export function nodeKeys(): PlatformKeys | undefined {
-  if (["Deno", "Bun", "WebSocketPair"].some((name) => name in globalThis)) return undefined;
+  if (imitatesNode()) return undefined;
   try {
     const node = builtin("crypto");
     generateX25519(node);

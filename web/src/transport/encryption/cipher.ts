@@ -1,3 +1,4 @@
+import { imitatesNode } from "../../base/builtins.ts";
 import { type Bytes, viewOf } from "../../base/bytes.ts";
 import { scriptCipher } from "./aes-gcm.ts";
 import { tagSize } from "./format.ts";
@@ -33,10 +34,9 @@ let unloadsInScript = false;
 
 /** The fastest cipher of this platform. */
 export async function createCipher(key: Bytes): Promise<Cipher> {
-  // WebCrypto in Node.js takes each call to another thread and back. The other runtimes only imitate node:crypto.
+  // WebCrypto in Node.js takes each call to another thread and back.
   const { process } = globalThis as { process?: NodeProcess };
-  const imitated = ["Deno", "Bun", "WebSocketPair"].some((name) => name in globalThis);
-  const nodeCrypto = imitated ? undefined : process?.getBuiltinModule?.("node:crypto");
+  const nodeCrypto = imitatesNode() ? undefined : process?.getBuiltinModule?.("node:crypto");
   if (nodeCrypto) return nodeCipher(nodeCrypto, key);
   if (!crypto.subtle) return scriptCipher(key);
   const secret = await crypto.subtle.importKey("raw", key, "AES-GCM", false, ["encrypt", "decrypt"]);
