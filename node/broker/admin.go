@@ -261,6 +261,7 @@ type SubscriptionState struct {
 	Durable bool     // the subscription remains when its client disconnects
 
 	Waiting, Held, Consumers int // as in State
+	Figures                  Figures
 }
 
 // UniqueName returns a name for the subscription that is the same on every node and after a restart. The name is a
@@ -276,11 +277,13 @@ func (b *Memory) Subscriptions() []SubscriptionState {
 	ts.mu.RLock()
 	defer ts.mu.RUnlock()
 	all := []SubscriptionState{}
+	now := time.Now()
 	for id, q := range ts.queues.subscriptions() {
-		var counts State
-		q.report(&counts)
+		var counts Report
+		q.measure(&counts, now)
 		s := SubscriptionState{
 			ID: id, Durable: !q.transient, Waiting: counts.Waiting, Held: counts.Held, Consumers: counts.Consumers,
+			Figures: counts.Figures,
 		}
 		q.mu.Lock()
 		s.User = q.billing.user()

@@ -31,6 +31,7 @@ func (bl *backlog) ready() *priorityList               { return &bl.waiting }
 func (bl *backlog) resident() int                      { return bl.bytes }
 func (bl *backlog) size() int                          { return bl.bytes + bl.q.pager.size() }
 func (bl *backlog) hasFailed() bool                    { return bl.backoff.count > 0 }
+func (bl *backlog) failedCount() int                   { return bl.backoff.count }
 func (bl *backlog) groupsWithAside() []*heldGroup      { return bl.groups }
 func (bl *backlog) asideCount() int                    { return bl.aside }
 func (bl *backlog) withLastValue(m *Message) *Delivery { return bl.latest[bl.q.options.lastValueOf(m)] }

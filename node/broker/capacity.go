@@ -30,6 +30,10 @@ type capacity struct {
 	own   limitCounter // counts all messages, except those that count against a binding's limits
 	total int          // the size of all messages in memory, and of the pages
 	full  *fullError   // set from a refusal until the refused senders are woken
+
+	bytes       int // the size of all messages, in memory or not
+	traffic     traffic
+	deadLetters bool // a dead letter has been counted
 }
 
 func newCapacity(q *queue) capacity { return capacity{q: q} }
@@ -38,6 +42,24 @@ func (cp *capacity) limits() *limitCounter { return &cp.own }
 func (cp *capacity) settings() *Settings   { return &cp.own.settings }
 func (cp *capacity) memory() int           { return cp.total }
 func (cp *capacity) addMemory(bytes int)   { cp.total += bytes }
+func (cp *capacity) size() int             { return cp.bytes }
+func (cp *capacity) tookDeadLetter() bool  { return cp.deadLetters }
+
+// count adds a new or restored message of that size to the totals.
+func (cp *capacity) count(m *Message, size int) {
+	cp.total += size
+	cp.bytes += size
+	cp.deadLetters = cp.deadLetters || m.failure != nil
+}
+
+// recent returns the traffic of the current period.
+func (cp *capacity) recent() *trafficCount {
+	return cp.traffic.current(cp.q.resources.rates.window.Load())
+}
+
+func (cp *capacity) rates(now time.Time) (in, out float64) {
+	return cp.traffic.perSecond(cp.q.resources.rates.window.Load(), now)
+}
 
 // check returns nil if all the messages fit. Otherwise it returns an error on which the sender can wait with Room, or
 // ErrNoAddress if the queue is deleted.
@@ -194,10 +216,12 @@ func (cp *capacity) overfull() bool {
 	return cp.own.messages > maxima.messages || cp.own.size > maxima.bytes
 }
 
-// freed is called when a message has left the queue. It wakes the refused senders once there is space for all of them,
-// or an eighth of the queue is free. Waking them for each message could cause a thousand refusals for one accepted
-// send.
-func (cp *capacity) freed() {
+// freed is called when a message of that size has left the queue. It wakes the refused senders once there is space for
+// all of them, or an eighth of the queue is free. Waking them for each message could cause a thousand refusals for one
+// accepted send.
+func (cp *capacity) freed(size int) {
+	cp.bytes -= size
+	cp.recent().out++
 	if cp.full == nil {
 		return
 	}
@@ -224,7 +248,7 @@ func (cp *capacity) discardPagedOut(desc *descriptor, why drops.Reason) {
 	desc.limits.size -= desc.size
 	desc.usage.Release(desc.quotaSize)
 	cp.q.gaps.left(desc.number)
-	cp.freed()
+	cp.freed(desc.size)
 	cp.q.countDrop(why, &placeholderMessages[0]) // the message is not needed, because a stored queue has a label
 }
 
@@ -282,7 +306,7 @@ func (cp *capacity) release(d *Delivery) {
 		c.usage.Release(d.Message.quotaSize())
 	}
 	cp.q.gaps.left(d.number)
-	cp.freed()
+	cp.freed(c.size)
 }
 
 // discard drops a message that is in none of the queue's lists.

@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"iter"
+	"maps"
 	"slices"
 
 	"github.com/hyroute/hyroute/node/budget"
@@ -24,6 +26,8 @@ func (cs *consumerSet) active() []*consumer { return cs.attached }
 func (cs *consumerSet) selective() []*scan  { return cs.scans }
 func (cs *consumerSet) count() int          { return len(cs.members) }
 func (cs *consumerSet) withCredit() int     { return cs.credited }
+
+func (cs *consumerSet) all() iter.Seq[*consumer] { return maps.Keys(cs.members) }
 
 func (cs *consumerSet) add(r Receiver, o ConsumerOptions) (*consumer, error) {
 	q := cs.q

@@ -92,6 +92,7 @@ func (f *failedMessages) conclude(letter *deadLetter, err error) (left bool) {
 	case err == nil:
 		f.q.capacity.release(letter.delivery)
 		f.q.resources.deadLettered.Add(1)
+		f.moved++
 	case !errors.Is(err, ErrFull) || f.q.deleted:
 		f.q.capacity.discard(letter.delivery, drops.Undeliverable)
 	default:
@@ -164,7 +165,8 @@ type failedMessages struct {
 	parked map[address.Destination][]*deadLetter // by dead-letter address, in order
 	moving int                                   // dead letters that are being forwarded while the queue is unlocked
 
-	retrying int // those of them that were parked, and so still count as waiting
+	retrying int    // those of them that were parked, and so still count as waiting
+	moved    uint64 // the dead letters that have been forwarded
 }
 
 func newFailedMessages(q *queue) failedMessages { return failedMessages{q: q} }
@@ -172,6 +174,8 @@ func newFailedMessages(q *queue) failedMessages { return failedMessages{q: q} }
 func (f *failedMessages) inTransit() int { return f.moving }
 
 func (f *failedMessages) inRetry() int { return f.retrying }
+
+func (f *failedMessages) movedCount() uint64 { return f.moved }
 
 // target returns the dead-letter address of a delivery, and whether it has one.
 func (f *failedMessages) target(d *Delivery) (address.Destination, bool) {

@@ -40,7 +40,7 @@
 //  4. queue.mu, "the queue's lock", guards one queue and its parts. retainedIndex.mu guards the retained messages.
 //
 // The broker has no long-running goroutine. Most work runs on the caller's goroutine, and the broker's owner calls
-// [Memory.Sweep] periodically. Timers and short-lived goroutines handle delays, redelivery backoff, dead-letter
-// retries, disk reads, long searches and the deletion of large queues; they take the queue's lock like any caller.
-// Receivers are called with the queue's lock held, so they must not block or call the broker.
+// [Memory.Sweep] and [Memory.AdvanceRates] periodically. Timers and short-lived goroutines handle delays, redelivery
+// backoff, dead-letter retries, disk reads, long searches and the deletion of large queues; they take the queue's lock
+// like any caller. Receivers are called with the queue's lock held, so they must not block or call the broker.
 package broker

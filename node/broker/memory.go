@@ -34,6 +34,7 @@ func (b *Memory) tables() *tables {
 		b.shared.absentees.budget = b.Budget
 		b.shared.drops = b.Drops
 		b.shared.admission.Budget = b.Budget
+		b.shared.rates.start()
 		b.contents.resources = &b.shared
 	})
 	return &b.contents

@@ -29,6 +29,7 @@ type descriptor struct {
 	size, quotaSize   int
 	expires           int64 // see wallclock.SteadyMilli; 0 for none
 	deliverAt         int64 // Unix milliseconds; 0 for none
+	readySecond       int64 // Message.readySince in seconds, which change less often
 	again, retained   bool
 }
 
@@ -45,7 +46,7 @@ func descriptorOf(d *Delivery) descriptor {
 	desc := descriptor{
 		class: class{d.charge.limits, d.charge.usage, d.Matched, d.decliners}, storedDelivery: *d.stored,
 		number: d.number, since: d.since, attempt: d.Attempt, priority: m.Priority(), size: d.charge.size,
-		again: d.Again, retained: m.Stored,
+		again: d.Again, retained: m.Stored, readySecond: m.readySince() / 1000,
 	}
 	if desc.usage != nil {
 		desc.quotaSize = m.quotaSize()
@@ -65,7 +66,7 @@ func (desc *descriptor) expired(now time.Time) bool {
 
 // A row is a descriptor as an array of integers. The fields that change most often come first, so that the bit mask of
 // changed fields usually fits in one byte.
-type row [13]int64
+type row [14]int64
 
 func bit(set bool) int64 {
 	if set {
@@ -99,6 +100,7 @@ func (p *page) row(desc *descriptor) row {
 		int64(desc.content.Size) - int64(desc.size), desc.expires, desc.deliverAt, int64(desc.quotaSize), int64(i),
 		int64(desc.entry.Size), int64(desc.since - desc.number),
 		int64(desc.attempt), int64(desc.priority)<<3 | bit(desc.again)<<2 | bit(desc.shared)<<1 | bit(desc.retained),
+		desc.readySecond,
 	}
 }
 
@@ -111,7 +113,7 @@ func (p *page) descriptor(r *row) descriptor {
 			shared:  r[12]&2 != 0,
 		},
 		size: int(r[3]), expires: r[5], deliverAt: r[6], quotaSize: int(r[7]), attempt: int(r[11]),
-		priority: int(r[12] >> 3), again: r[12]&4 != 0, retained: r[12]&1 != 0,
+		priority: int(r[12] >> 3), again: r[12]&4 != 0, retained: r[12]&1 != 0, readySecond: r[13],
 	}
 }
 

@@ -202,6 +202,31 @@ func (w *twin) step() {
 		}
 	}
 	w.see(w.States(), w.Drops.Counts(), w.usages())
+	w.seeFigures()
+}
+
+// seeFigures also checks that the figures of a queue add up. A page knows its messages' ages in whole seconds.
+func (w *twin) seeFigures() {
+	for _, name := range twinQueues {
+		in, err := Inspect(w, QueueName{At: queueAt(name)})
+		if err != nil {
+			continue
+		}
+		q := findQueue(w, QueueName{At: queueAt(name)})
+		held := 0
+		for _, holder := range in.Holders {
+			held += holder.Held
+		}
+		q.mu.Lock()
+		counted, limits := *q.capacity.recent(), *q.capacity.limits()
+		q.mu.Unlock()
+		gained := int(counted.in) - int(counted.out)
+		if held != in.Held || in.Bytes != limits.size || in.MemoryBytes > in.Bytes || in.Delayed > in.Waiting ||
+			w.log == nil && gained != in.Waiting+in.Held {
+			panic(fmt.Sprintf("%s has %+v after %+v", name, in, counted))
+		}
+		w.see(in.Delayed, in.Retrying, in.Bytes, in.In, in.Out, in.Failed, time.Now().Add(-in.Oldest).Unix())
+	}
 }
 
 // checkPages compares what a queue counts of its pages with the pages, and returns how many descriptors it has.

@@ -111,6 +111,7 @@ func (p *placement) admit(r journal.Request) error {
 		return err
 	}
 	d := &Delivery{Message: m, Matched: p.matched, Giver: q, charge: p.charge(r.QuotaKey)}
+	q.capacity.recent().in++
 	if p.stored() {
 		recordMessage(ticket, d)
 	}
@@ -153,7 +154,7 @@ func (p *placement) charge(quotaKey journal.QuotaKey) charge {
 	}
 	p.limits.messages++
 	p.limits.size += c.size
-	q.capacity.addMemory(c.size)
+	q.capacity.count(p.message, c.size)
 	if q.absence.active.Load() {
 		q.absence.add(&c, p.message)
 	}

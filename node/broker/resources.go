@@ -17,6 +17,7 @@ type resources struct {
 	drops     *drops.Counter // may be nil
 	admission journal.Admission
 	absentees absentees
+	rates     rateClock
 	notice    atomic.Pointer[func(*Message) *Message] // see SetNotice
 
 	journal *journal.Journal // nil unless the broker is durable

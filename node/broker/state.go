@@ -20,28 +20,9 @@ type State struct {
 // States implements Broker.
 func (b *Memory) States() []State {
 	ts := b.tables()
+	all := []State{}
+	VisitAddresses(b, func(address.Destination) bool { return true }, func(r Report) { all = append(all, r.State) })
 	ts.mu.RLock()
-	all := make([]State, 0, ts.addresses.count()+ts.queues.subscriptionCount())
-	for addr := range ts.addresses.all() {
-		if addr.Temporary {
-			continue // the name of a temporary address is a secret
-		}
-		s := State{At: addr.Destination}
-		if addr.queue != nil {
-			addr.queue.report(&s)
-		} else {
-			match := ts.matchTopic(addr, nil)
-			s.Consumers = len(match.targets)
-			match.free()
-		}
-		all = append(all, s)
-		for name, q := range addr.queues {
-			s := State{At: addr.Destination}
-			s.At.Queue = name
-			q.report(&s)
-			all = append(all, s)
-		}
-	}
 	for id, q := range ts.queues.subscriptions() {
 		for filter, binding := range q.bindings.all() {
 			if binding.scope().Temporary {
@@ -67,6 +48,10 @@ func (b *Memory) States() []State {
 func (q *queue) report(s *State) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.setCounts(s)
+}
+
+func (q *queue) setCounts(s *State) {
 	s.Waiting = q.unassigned() + q.failed.inRetry()
 	s.Held = q.held() - q.failed.inRetry()
 	s.Consumers = len(q.consumers.active())

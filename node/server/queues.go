@@ -107,6 +107,11 @@ func (q *queues) start(ctx context.Context, c *Config, storage *storage, runtime
 			q.broker.Sweep()
 		}
 	})
+	q.group.Go(func() {
+		for sleep.For(q.ctx, broker.RatePeriod) == nil {
+			q.broker.AdvanceRates()
+		}
+	})
 	if q.events != nil { // started after all subscriptions are in place
 		q.group.Go(func() { q.events.Run(q.ctx) })
 	}

@@ -1,0 +1,231 @@
+package broker
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/hyroute/hyroute/runtime/address"
+)
+
+// Figures say why a queue has the length that it has. A topic has only the Bytes of its retained message.
+type Figures struct {
+	Delayed  int // the waiting messages that are not to be delivered yet
+	Retrying int // those of them that have failed
+
+	Bytes       int // the size of all messages, as Settings.Bytes counts it
+	MemoryBytes int // the part that is in memory
+
+	Oldest  time.Duration // the age of the oldest message, apart from scheduled ones
+	In, Out float64       // messages per second; a message is out once it has left for any reason
+
+	Failed           uint64 // the dead letters that have left since the broker started
+	TakesDeadLetters bool   // dead letters have arrived here
+}
+
+// A Report is a State with its Figures.
+type Report struct {
+	State
+	Figures
+}
+
+// VisitAddresses reports each address and named queue that wanted accepts, in no particular order. It omits temporary
+// addresses. Another implementation than Memory reports no Figures, but its subscriptions too.
+func VisitAddresses(b Broker, wanted func(address.Destination) bool, visit func(Report)) {
+	m := memoryOf(b)
+	if m == nil {
+		for _, s := range b.States() {
+			if wanted(s.At) {
+				visit(Report{State: s})
+			}
+		}
+		return
+	}
+	ts := m.tables()
+	now := time.Now()
+	for _, p := range ts.places() {
+		switch {
+		case !wanted(p.at):
+		case p.queue == nil:
+			visit(ts.reportTopic(p.address))
+		default:
+			r := Report{State: State{At: p.at}}
+			p.queue.measure(&r, now)
+			visit(r)
+		}
+	}
+}
+
+// A place is an address or a named queue.
+type place struct {
+	at      address.Destination
+	address *addressState
+	queue   *queue // nil for a topic
+}
+
+// places returns all places that are not temporary, whose names are secret. It takes the broker's read lock.
+func (ts *tables) places() []place {
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	all := make([]place, 0, ts.addresses.count())
+	for addr := range ts.addresses.all() {
+		if addr.Temporary {
+			continue
+		}
+		all = append(all, place{addr.Destination, addr, addr.queue})
+		for name, q := range addr.queues {
+			at := addr.Destination
+			at.Queue = name
+			all = append(all, place{at, addr, q})
+		}
+	}
+	return all
+}
+
+// reportTopic takes the broker's read lock.
+func (ts *tables) reportTopic(addr *addressState) Report {
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	match := ts.matchTopic(addr, nil)
+	defer match.free()
+	r := Report{State: State{At: addr.Destination, Consumers: len(match.targets)}}
+	if m := ts.retained.of(addr); m != nil {
+		r.Bytes = m.size()
+		r.MemoryBytes = m.size()
+	}
+	return r
+}
+
+// measure sets the counts and figures in r. It takes the queue's lock.
+func (q *queue) measure(r *Report, now time.Time) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.setCounts(&r.State)
+	r.Retrying = q.backlog.failedCount() + q.failed.inRetry()
+	r.Delayed = q.delayed.Len() + r.Retrying
+	r.Bytes = q.capacity.size()
+	r.MemoryBytes = min(q.capacity.memory(), r.Bytes)
+	r.Oldest = ageOf(q.backlog.oldest(), now)
+	if q.unacked.count() > 0 {
+		for c := range q.consumers.all() {
+			r.Oldest = max(r.Oldest, ageOf(c.held.oldest(nil), now))
+		}
+	}
+	r.In, r.Out = q.capacity.rates(now)
+	r.Failed = q.failed.movedCount()
+	r.TakesDeadLetters = q.capacity.tookDeadLetter()
+}
+
+// readySince returns the time, in Unix milliseconds, from which a message could be delivered. It is 0 if unknown.
+func (m *Message) readySince() int64 { return max(m.arrival/1e6, m.DeliverAt) }
+
+// ageOf returns the age of a delivery, or of a placeholder's first message. It is 0 if there is none.
+func ageOf(d *Delivery, now time.Time) time.Duration {
+	if d == nil {
+		return 0
+	}
+	since := d.Message.readySince()
+	if d.page != nil {
+		since = 1000 * d.page.head().readySecond
+	}
+	if since == 0 {
+		return 0
+	}
+	return max(now.Sub(time.UnixMilli(since)), 0)
+}
+
+// A ConsumerReport says what one consumer holds.
+type ConsumerReport struct {
+	Guard           Guard // nil for a consumer within the node
+	Suspended       bool
+	Held, HeldBytes int
+	Oldest          time.Duration // the age of the oldest message that it holds
+}
+
+// An Inspection describes one queue or subscription.
+type Inspection struct {
+	Report
+	Holders    []ConsumerReport    // all consumers, those that hold the most first
+	DeadLetter address.Destination // where failed messages go; zero if they are dropped
+}
+
+// A QueueName is the address of a queue, or else the ID of a subscription.
+type QueueName struct {
+	At           address.Destination
+	Subscription ID
+}
+
+// Inspect describes a queue. It fails with ErrNoAddress if there is none, and does not keep an unused one alive.
+func Inspect(b Broker, name QueueName) (Inspection, error) {
+	q := findQueue(b, name)
+	if q == nil {
+		return Inspection{}, ErrNoAddress
+	}
+	now := time.Now()
+	in := Inspection{Report: Report{State: State{At: q.destination}}}
+	q.measure(&in.Report, now)
+	q.tables.mu.RLock()
+	defer q.tables.mu.RUnlock()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	in.DeadLetter = q.deadLetterAddress()
+	consumers := slices.SortedFunc(q.consumers.all(), func(a, b *consumer) int {
+		return cmp.Or(cmp.Compare(b.held.count, a.held.count), cmp.Compare(a.serial, b.serial))
+	})
+	for _, c := range consumers {
+		in.Holders = append(in.Holders, ConsumerReport{
+			Guard: c.anyGuard(), Suspended: c.suspended, Held: c.held.count, HeldBytes: c.heldBytes,
+			Oldest: ageOf(c.held.oldest(nil), now),
+		})
+	}
+	return in, nil
+}
+
+// deadLetterAddress returns where the queue's failed messages go. If that depends on a message's topic, it returns one
+// of the addresses. It requires the broker's and the queue's lock.
+func (q *queue) deadLetterAddress() address.Destination {
+	for _, binding := range q.bindings.all() {
+		if n := len(binding.limits); n > 0 {
+			return binding.limits[n-1].settings.DeadLetter
+		}
+	}
+	return q.capacity.settings().DeadLetter
+}
+
+// findQueue returns nil if there is no such queue. It takes the broker's read lock.
+func findQueue(b Broker, name QueueName) *queue {
+	m := memoryOf(b)
+	if m == nil {
+		return nil
+	}
+	ts := m.tables()
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	if name.Subscription != (ID{}) {
+		return ts.queues.find(name.Subscription)
+	}
+	addr := ts.addresses.find(name.At)
+	switch {
+	case addr == nil:
+		return nil
+	case name.At.Queue != "":
+		return addr.queues[name.At.Queue]
+	}
+	return addr.queue
+}
+
+// FailedIn reports whether m is a dead letter of a queue. Unlike its headers, a sender cannot forge that.
+func (m *Message) FailedIn(name QueueName) bool {
+	f := m.failure
+	return f != nil && f.subscription == name.Subscription && keyOf(f.queue) == keyOf(name.At) &&
+		f.queue.Queue == name.At.Queue
+}
+
+// ReadPage is Pager.Page for a queue that may not exist, which then has no messages. It creates nothing.
+func ReadPage(b Broker, name QueueName, at *Position, limit int) ([]*Message, error) {
+	q := findQueue(b, name)
+	if q == nil {
+		return nil, nil
+	}
+	return q.Page(at, nil, limit)
+}
