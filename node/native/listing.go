@@ -4,11 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/paging"
+	"github.com/hyroute/hyroute/node/internal/queuelist"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -21,58 +22,56 @@ const (
 
 var errListTooLong = fmt.Errorf("more than %d rows match; use a narrower pattern, or upgrade the client", maxListed)
 
-// A listing collects the rows of an answer, and keeps the page that was asked for.
-type listing[T any] struct {
-	page    *message.Page // nil for a client that does not use paging
-	rows    []keyed[T]
-	matches int
-}
-
-// A keyed is a row with its sort key. The key never changes, so a row that exists throughout a listing is on exactly
-// one page.
-type keyed[T any] struct {
-	key  string
-	size int
+// A listed is a row of an answer.
+type listed[T any] struct {
 	row  T
+	size int // in bytes, roughly
 }
 
-// add adds a row if it passes the page's filters. user and client are the row's owner, or empty if the requesting
-// client may not see the owner. size is the length of the row's other strings.
-func (l *listing[T]) add(row T, user, client string, size int, key ...string) {
-	p := l.page
-	if p != nil && (p.User != "" && p.User != user || p.Client != "" && p.Client != client) {
-		return
+// readPage returns the page that the request asks for, and tells the answer where the next one starts. collect returns
+// the waiting messages of all rows.
+func readPage[T any](
+	r *request, answer *message.DestinationAnswer, collect paging.Collector[listed[T], int],
+) (rows []T, waiting int, err error) {
+	wanted := cmp.Or(r.Page, &message.Page{}) // r.Page is nil for a client that does not use paging
+	if wanted.Limit < 0 {
+		return nil, 0, fmt.Errorf("page.limit must not be negative, got %d", wanted.Limit)
 	}
-	l.matches++
-	if joined := strings.Join(key, "\x00"); p == nil || joined > string(p.After) {
-		l.rows = append(l.rows, keyed[T]{joined, rowOverhead + size + len(user) + len(client), row})
+	listing := fmt.Sprintf("%s %q %q %q", r.Do, r.At, wanted.User, wanted.Client)
+	query := paging.Query{
+		Scope: paging.Scope{Viewer: r.login.User(), Listing: listing},
+		After: string(wanted.After), Limit: min(cmp.Or(wanted.Limit, maxListed), maxListed),
 	}
-}
-
-// finish returns the rows, and tells the answer where the next page starts.
-func (l *listing[T]) finish(answer *message.DestinationAnswer) (rows []T, err error) {
-	limit := maxListed
-	room := maxPageBytes
+	page, err := paging.Read(&r.service.listings, query, collect)
 	switch {
-	case l.page == nil && len(l.rows) > maxListed:
-		return nil, errListTooLong
-	case l.page == nil:
-	case l.page.Limit < 0:
-		return nil, fmt.Errorf("page.limit must not be negative, got %d", l.page.Limit)
-	default:
-		limit = min(cmp.Or(l.page.Limit, limit), limit)
-		answer.Count = l.matches
+	case err != nil:
+		return nil, 0, err
+	case r.Page != nil:
+		answer.Count = page.Total
+	case page.More:
+		return nil, 0, errListTooLong
 	}
-	slices.SortFunc(l.rows, func(a, b keyed[T]) int { return strings.Compare(a.key, b.key) })
-	for i, r := range l.rows {
-		if l.page != nil && (i == limit || room <= 0) {
-			answer.Next = []byte(l.rows[i-1].key)
+	room := maxPageBytes
+	for i, found := range page.Rows {
+		if r.Page != nil && room <= 0 {
+			page.Rows = page.Rows[:i]
+			page.More = true
 			break
 		}
-		rows = append(rows, r.row)
-		room -= r.size
+		rows = append(rows, found.Value.row)
+		room -= rowOverhead + found.Value.size
 	}
-	return rows, nil
+	if page.More {
+		answer.Next = []byte(page.Next())
+	}
+	return rows, page.Summary, nil
+}
+
+// wantsOwner reports whether a row passes the page's filters. user and client are the row's owner, or empty if the
+// requesting client may not see the owner.
+func (r *request) wantsOwner(user, client string) bool {
+	p := r.Page
+	return p == nil || (p.User == "" || p.User == user) && (p.Client == "" || p.Client == client)
 }
 
 // list returns the queues, topics and subscriptions that the client may browse.
@@ -86,79 +85,42 @@ func (s *Service) ListAs(
 	login *auth.Login, pattern string, page message.Page,
 ) (answer message.DestinationAnswer, waiting int, err error) {
 	s.start.Do(s.initialize)
-	r := request{DestinationRequest: message.DestinationRequest{At: pattern, Page: &page}, service: s, login: login}
+	asked := message.DestinationRequest{Do: "list", At: pattern, Page: &page}
+	r := request{DestinationRequest: asked, service: s, login: login}
 	return r.listAndSum()
 }
 
 func (r *request) listAndSum() (answer message.DestinationAnswer, waiting int, err error) {
-	states, err := r.service.Resolver.States(r.At, r.login.User())
-	if err != nil {
-		return answer, 0, err
-	}
-	previous := "" // the rows of a subscription follow each other
-	l := listing[message.DestinationState]{page: r.Page}
-	add := func(s broker.State, id, user, client string) {
-		if id == "" || id != previous {
-			waiting += s.Waiting
-		}
-		previous = id
-		row := message.DestinationState{
-			At: s.At.String(), Subscription: s.Subscription, ID: id, User: user, Client: client,
-			Waiting: s.Waiting, Held: s.Held, Consumers: s.Consumers,
-		}
-		l.add(row, user, client, len(row.At)+len(s.Subscription),
-			s.At.Name, s.At.Routing.String(), s.At.Queue, s.Subscription, id)
-	}
-	hasIDs := r.service.subscriptions != nil
-	for _, s := range states {
-		if !hasIDs || s.Subscription == "" {
-			add(s, "", "", "")
-		}
-	}
-	if hasIDs {
-		if err := r.visitSubscribedTopics(add); err != nil {
-			return answer, 0, err
-		}
-	}
-	answer.List, err = l.finish(&answer)
+	type item = listed[message.DestinationState]
+	answer.List, waiting, err = readPage(r, &answer, func(add func(string, item)) (int, error) {
+		viewer := queuelist.Viewer{Broker: r.service.Broker, Resolver: r.service.Resolver, User: r.login.User()}
+		var backlog queuelist.Backlog
+		err := viewer.Visit(r.At, func(row queuelist.Row) {
+			backlog.Add(row)
+			if r.wantsOwner(row.User, row.Client) {
+				size := len(row.At) + len(row.Subscription) + len(row.User) + len(row.Client)
+				add(row.Key, item{row.DestinationState, size})
+			}
+		})
+		return backlog.Waiting, err
+	})
 	return answer, waiting, err
-}
-
-// visitSubscribedTopics visits each topic of each subscription.
-func (r *request) visitSubscribedTopics(visit func(s broker.State, id, user, client string)) error {
-	matches, err := r.service.Resolver.Matcher(r.At)
-	if err != nil {
-		return err
-	}
-	for _, s := range r.service.subscriptions.Subscriptions() {
-		var id, user, client string
-		for _, name := range s.Topics {
-			at := destinations.Topic(name)
-			if !matches(at) || r.service.Resolver.Authorize(r.login.User(), destinations.Browse, at) != nil {
-				continue
-			}
-			if id == "" {
-				id = s.ID.UniqueName()
-				user, client = ownerOf(s, r.may(destinations.Manage, s))
-			}
-			visit(broker.State{
-				At: at, Subscription: cmp.Or(s.ID.Name, s.ID.Owner), Waiting: s.Waiting, Held: s.Held,
-				Consumers: s.Consumers,
-			}, id, user, client)
-		}
-	}
-	return nil
 }
 
 // listSubscriptions returns the durable subscriptions for which the client may browse every topic, or manage every
 // topic.
 func (r *request) listSubscriptions() (answer message.DestinationAnswer, err error) {
+	answer.Subscriptions, _, err = readPage(r, &answer, r.collectSubscriptions)
+	slices.SortFunc(answer.Subscriptions, message.SubscriptionState.Compare)
+	return answer, err
+}
+
+func (r *request) collectSubscriptions(add func(string, listed[message.SubscriptionState])) (waiting int, err error) {
 	matches, err := r.service.Resolver.Matcher(r.At)
 	if err != nil {
-		return answer, err
+		return 0, err
 	}
 	matchesTopic := func(name string) bool { return matches(destinations.Topic(name)) }
-	l := listing[message.SubscriptionState]{page: r.Page}
 	topics := 0
 	for _, s := range r.service.subscriptions.Subscriptions() {
 		if !s.Durable || r.At != "" && !slices.ContainsFunc(s.Topics, matchesTopic) {
@@ -170,18 +132,19 @@ func (r *request) listSubscriptions() (answer message.DestinationAnswer, err err
 		}
 		topics += len(s.Topics)
 		if r.Page == nil && topics > maxListed {
-			return answer, errListTooLong
+			return 0, errListTooLong
 		}
+		waiting += s.Waiting
 		row := describeSubscription(s, manages)
-		size := len(row.Name)
+		size := len(row.Name) + len(row.User) + len(row.Client)
 		for _, topic := range row.Topics {
 			size += len(topic)
 		}
-		l.add(row, row.User, row.Client, size, row.ID)
+		if r.wantsOwner(row.User, row.Client) {
+			add(row.ID, listed[message.SubscriptionState]{row, size})
+		}
 	}
-	answer.Subscriptions, err = l.finish(&answer)
-	slices.SortFunc(answer.Subscriptions, message.SubscriptionState.Compare)
-	return answer, err
+	return waiting, nil
 }
 
 func describeSubscription(s broker.SubscriptionState, manages bool) message.SubscriptionState {
@@ -192,19 +155,10 @@ func describeSubscription(s broker.SubscriptionState, manages bool) message.Subs
 	for _, name := range s.Topics {
 		shown.Topics = append(shown.Topics, destinations.Topic(name).String())
 	}
-	if s.ID.Protocol == mqttShare {
+	if s.ID.Protocol == queuelist.MQTTShare {
 		shown.Protocol = destinations.MQTT
 		shown.Name = "$share/" + s.ID.Owner
 	}
-	shown.User, shown.Client = ownerOf(s, manages)
+	shown.User, shown.Client = queuelist.OwnerOf(s, manages)
 	return shown
-}
-
-// ownerOf returns a subscription's owner, but only to a client that manages the subscription. An MQTT shared
-// subscription has no single owner.
-func ownerOf(s broker.SubscriptionState, manages bool) (user, client string) {
-	if !manages || s.ID.Protocol == mqttShare {
-		return "", ""
-	}
-	return cmp.Or(s.ID.User, s.User), s.ID.Owner
 }

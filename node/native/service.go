@@ -14,6 +14,7 @@ import (
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/audit"
+	"github.com/hyroute/hyroute/node/internal/paging"
 	"github.com/hyroute/hyroute/node/internal/serial"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -63,6 +64,7 @@ type Service struct {
 	notStored     journal.Warning
 	admin         broker.Admin             // the Broker; nil if it is not one
 	subscriptions broker.SubscriptionAdmin // the Broker; nil if it is not one
+	listings      paging.Cache
 
 	tasks   serial.Queues // one for each client, and one more for each peer node that it uses
 	sends   deduplicator
@@ -117,6 +119,7 @@ func (s *Service) Handle(from string, value []byte, reply func(code uint64, answ
 
 func (s *Service) initialize() {
 	s.ids = recoverRequestIDs(broker.AdmissionOf(s.Broker))
+	s.listings.Budget = s.Budget
 	s.admin, _ = s.Broker.(broker.Admin)
 	s.subscriptions, _ = s.Broker.(broker.SubscriptionAdmin)
 }

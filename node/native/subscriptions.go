@@ -10,9 +10,6 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// mqttShare is the broker.ID.Protocol of MQTT's shared subscriptions. It is part of the stored format.
-const mqttShare = "share"
-
 // Sessions is a protocol server whose subscriptions have state outside the broker, so only that server can delete them.
 type Sessions interface {
 	// Owns reports whether a subscription is one of the server's.
