@@ -10,9 +10,10 @@ import (
 // A ConnectedClient describes a client of any protocol, which may be anonymous.
 type ConnectedClient struct {
 	Client
-	ID      string          // see Login.ConnectionID
-	Runtime address.Address // zero unless the protocol is the native one
-	Since   time.Time       // zero for a runtime at another node
+	ID       string          // see Login.ConnectionID
+	ClientID string          // see Login.SetClientID
+	Runtime  address.Address // zero unless the protocol is the native one
+	Since    time.Time       // zero for a runtime at another node
 }
 
 // Clients returns the connections of all users, and the anonymous ones, in no particular order.
@@ -26,7 +27,7 @@ func (p *Presence) Clients() []ConnectedClient {
 		if !l.isPresent() || replaced {
 			continue
 		}
-		c := ConnectedClient{Client: l.client(), ID: l.ConnectionID(), Runtime: l.runtime}
+		c := ConnectedClient{Client: l.client(), ID: l.ConnectionID(), ClientID: l.clientID, Runtime: l.runtime}
 		if l.connected {
 			c.Since = l.began
 		}
@@ -41,4 +42,11 @@ func (l *Login) ConnectionID() string {
 		return l.runtime.ID()
 	}
 	return l.protocol + "-" + strconv.FormatUint(l.serial, 10)
+}
+
+// SetClientID records the ID that an MQTT, STOMP or AMQP client has given itself.
+func (l *Login) SetClientID(id string) {
+	l.auth.mu.Lock()
+	defer l.auth.mu.Unlock()
+	l.clientID = id
 }

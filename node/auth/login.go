@@ -30,6 +30,7 @@ type Login struct {
 	// Guarded by Authenticator.mu.
 	connected          bool
 	connectedElsewhere bool   // see Import
+	clientID           string // see SetClientID
 	presentAs          string // the user under which Presence lists this login
 	ended              error
 	expiry             *time.Timer

@@ -55,6 +55,7 @@ func (c *connection) connect(p *packets.Packet) (err error) {
 		c.name.client = rand.Text()
 		answer.Properties.AssignedClientID = c.name.client
 	}
+	c.login.SetClientID(c.name.client)
 	c.origin = c.name.origin()
 	if err := c.readWill(p); err != nil {
 		// Before MQTT 5, the client is not told the cause.

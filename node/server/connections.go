@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/broker"
-	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/connections"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -25,7 +24,10 @@ func newDirectory(s *Server) *connections.Directory {
 		},
 		Consumers: func(visit func(id string, bytes int)) {
 			if q := s.owner.current.Load(); q != nil {
-				broker.VisitBacklogs(q.broker.Memory, func(g broker.Guard, bytes int) { visit(connectionOf(g), bytes) })
+				broker.VisitBacklogs(q.broker.Memory, func(g broker.Guard, bytes int) {
+					id, _ := connections.ClientOf(g)
+					visit(id, bytes)
+				})
 			}
 		},
 	})
@@ -33,19 +35,6 @@ func newDirectory(s *Server) *connections.Directory {
 		d.Join(s.member.Mesh(), nodeName(s))
 	}
 	return d
-}
-
-// connectionOf returns the ID of the connection whose consumer has a guard, or "" if it is no client's.
-func connectionOf(guard broker.Guard) string {
-	g, ok := guard.(*destinations.Guard)
-	if !ok {
-		return ""
-	}
-	client, ok := g.Client().(interface{ ConnectionID() string })
-	if !ok {
-		return ""
-	}
-	return client.ConnectionID()
 }
 
 // nodeName tells the nodes of a cluster apart.

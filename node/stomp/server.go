@@ -209,6 +209,7 @@ func (c *connection) connect(f *Frame) error {
 	c.version = version
 	c.reader.Version = version
 	c.client = f.Value("client-id")
+	c.login.SetClientID(c.client)
 	ours := cmp.Or(c.server.Beat, 10*time.Second)
 	answer := &Frame{Command: "CONNECTED", Headers: []Header{
 		{"version", version.String()}, {"server", "hyroute"}, {"session", c.id()},

@@ -3,7 +3,7 @@ package connections
 import (
 	"context"
 	"encoding/json"
-	"slices"
+	"maps"
 	"strings"
 	"sync"
 	"time"
@@ -16,12 +16,14 @@ import (
 const (
 	peerTimeout = 2 * time.Second
 	nameKey     = "name"
+	maxClientID = 1024 // in bytes; MQTT allows 64 KiB
 )
 
 // A Row describes one client.
 type Row struct {
 	ID       string `json:"id"`
 	User     string `json:"user,omitzero"`
+	Client   string `json:"client,omitzero"`
 	Address  string `json:"address"`
 	Runtime  string `json:"runtime,omitzero"`
 	Protocol string `json:"protocol"`
@@ -34,14 +36,6 @@ type Measurement struct {
 	AgeMs        int64   `json:"ageMs"`
 	WaitingBytes int     `json:"waitingBytes"`
 	RoundTripMs  float64 `json:"roundTripMs,omitzero"`
-}
-
-// A Page is a part of the list, which is ordered by user and ID.
-type Page struct {
-	Connections []Row  `json:"connections"`
-	Total       int    `json:"total"`
-	Next        string `json:"next,omitzero"`
-	Complete    bool   `json:"complete"` // all nodes have measured the rows
 }
 
 // Sources are the parts of one node that know something of its clients.
@@ -84,49 +78,43 @@ func (d *Directory) Start() {
 	}
 }
 
-// List returns up to limit clients whose users are visible, from behind the Next of the previous page.
-func (d *Directory) List(ctx context.Context, visible func(user string) bool, after string, limit int) Page {
-	type keyed struct {
-		key    string
-		client *auth.ConnectedClient
-	}
-	var later []keyed
-	page := Page{Connections: []Row{}}
+// Clients returns a row for each client, in no particular order and without a Measurement.
+func (d *Directory) Clients() []Row {
 	all := d.sources.Auth.Presence().Clients()
-	for i := range all {
-		if !visible(all[i].User) {
-			continue
-		}
-		page.Total++
-		if key := all[i].User + " " + all[i].ID; key > after {
-			later = append(later, keyed{key, &all[i]})
+	rows := make([]Row, len(all))
+	for i, c := range all {
+		rows[i] = Row{
+			ID: c.ID, User: c.User, Client: shorten(c.ClientID), Address: c.Remote, Runtime: c.Runtime.String(),
+			Protocol: c.Protocol,
 		}
 	}
-	if len(later) == 0 { // there is nothing to measure
-		page.Complete = true
-		return page
-	}
-	slices.SortFunc(later, func(a, b keyed) int { return strings.Compare(a.key, b.key) })
-	if len(later) > limit {
-		later = later[:limit]
-		page.Next = later[limit-1].key
-	}
-	var ids []string
-	for _, k := range later {
-		c := k.client
-		row := Row{ID: c.ID, User: c.User, Address: c.Remote, Runtime: c.Runtime.String(), Protocol: c.Protocol}
-		page.Connections = append(page.Connections, row)
-		ids = append(ids, c.ID)
-	}
-	page.add(d.measure(all, ids))
-	page.Complete = d.mesh == nil || d.askPeers(ctx, &page, ids)
-	return page
+	return rows
 }
 
-// add merges the measurements of one node into the rows.
-func (p *Page) add(measured map[string]Measurement) {
-	for i := range p.Connections {
-		row := &p.Connections[i]
+func shorten(clientID string) string {
+	if len(clientID) <= maxClientID {
+		return clientID
+	}
+	return strings.ToValidUTF8(clientID[:maxClientID], "") + "…"
+}
+
+// Measure fills in the rows' measurements, and reports whether all nodes have answered.
+func (d *Directory) Measure(ctx context.Context, rows []Row) (complete bool) {
+	if len(rows) == 0 {
+		return true
+	}
+	ids := make([]string, len(rows))
+	for i := range rows {
+		ids[i] = rows[i].ID
+	}
+	merge(rows, d.measure(ids))
+	return d.mesh == nil || d.askPeers(ctx, rows, ids)
+}
+
+// merge adds the measurements of one node to the rows.
+func merge(rows []Row, measured map[string]Measurement) {
+	for i := range rows {
+		row := &rows[i]
 		m := measured[row.ID]
 		waiting := row.WaitingBytes + m.WaitingBytes
 		if m.AgeMs > 0 {
@@ -137,7 +125,8 @@ func (p *Page) add(measured map[string]Measurement) {
 }
 
 // measure returns what this node knows of some of the clients, by ID.
-func (d *Directory) measure(all []auth.ConnectedClient, ids []string) map[string]Measurement {
+func (d *Directory) measure(ids []string) map[string]Measurement {
+	all := d.sources.Auth.Presence().Clients()
 	measured := make(map[string]Measurement, len(ids))
 	for _, id := range ids {
 		measured[id] = Measurement{}
@@ -153,6 +142,7 @@ func (d *Directory) measure(all []auth.ConnectedClient, ids []string) map[string
 			measured[id] = m
 		}
 	})
+	maps.DeleteFunc(measured, func(_ string, m Measurement) bool { return m == Measurement{} })
 	return measured
 }
 
@@ -169,8 +159,8 @@ func (d *Directory) measureClient(c *auth.ConnectedClient) (m Measurement) {
 	return m
 }
 
-// askPeers adds the other nodes' measurements to a page, and reports whether all have answered.
-func (d *Directory) askPeers(ctx context.Context, page *Page, ids []string) bool {
+// askPeers adds the other nodes' measurements to the rows, and reports whether all have answered.
+func (d *Directory) askPeers(ctx context.Context, rows []Row, ids []string) bool {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	request, _ := json.Marshal(ids)
@@ -187,7 +177,7 @@ func (d *Directory) askPeers(ctx context.Context, page *Page, ids []string) bool
 	complete := len(peers) >= len(d.mesh.Peers())
 	for _, measured := range answers {
 		complete = complete && measured != nil
-		page.add(measured)
+		merge(rows, measured)
 	}
 	return complete
 }
@@ -197,6 +187,6 @@ func (d *Directory) answer(_ *mesh.Peer, request []byte) []byte {
 	if err := json.Unmarshal(request, &ids); err != nil {
 		return nil
 	}
-	reply, _ := json.Marshal(d.measure(d.sources.Auth.Presence().Clients(), ids))
+	reply, _ := json.Marshal(d.measure(ids))
 	return reply
 }

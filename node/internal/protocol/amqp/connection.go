@@ -149,6 +149,7 @@ func (c *connection) open(refusal error) error {
 		taken.Info = codec.NewMap(codec.NewSymbol("invalid-field"), codec.NewSymbol("container-id"))
 		return taken
 	}
+	c.login.SetClientID(o.ContainerID)
 	c.origin = c.container.origin()
 	c.jms = o.Properties.Get("product").Is("QpidJMS")
 	c.heartbeat = idle / 4

@@ -54,7 +54,7 @@ func TestBadInputNamesItsCause(t *testing.T) {
 		{"POST send/a%20b", "", "", 400, "bad-address"},
 		{"POST rooms/%00/broadcast", "", "", 400, "room name"},
 		{"POST rooms/a/broadcast", "", strings.Repeat("x", 1<<20+1), 413, "1048576"},
-		{"GET queues/a", "", "", 405, "POST"},
+		{"GET topics/a", "", "", 405, "POST"},
 		{"POST queues/", "", "", 404, "openapi.json"},
 		{"POST rooms/a/broadcast/", "", "", 404, "openapi.json"},
 	} {

@@ -15,7 +15,13 @@ import (
 	"github.com/hyroute/hyroute/node/server"
 )
 
-func (s site) connections(query string) (page connections.Page) {
+type connectionPage struct {
+	Connections []connections.Row
+	Total       int
+	Next        string
+}
+
+func (s site) connections(query string) (page connectionPage) {
 	s.t.Helper()
 	must(0, json.Unmarshal([]byte(s.call("GET connections"+query, "").is(200).body), &page))
 	return page
@@ -33,6 +39,9 @@ func TestConnectionsOfAllProtocolsWithWhatWaitsForThem(t *testing.T) {
 		defer c.Drop()
 		must(0, c.Subscribe(testclient.Source{From: "topic:///news"}))
 		want = append(want, fmt.Sprint("slow-", protocol, " ", protocol, " 3"))
+		if protocol != testclient.Native {
+			equal(t, s.admin().connections("?contains=SLOW-" + protocol).Connections[0].Client, protocol)
+		}
 	}
 	s.connect(host.Options{Token: token("idle")})
 	want = append(want, "idle "+testclient.Native+" 0")

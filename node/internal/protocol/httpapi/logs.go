@@ -25,17 +25,44 @@ type listedLog struct {
 	Secret  bool      `json:"secret"`
 }
 
+func describeLog(d roomlog.Description) listedLog {
+	written := d.Written.UTC().Truncate(time.Millisecond)
+	return listedLog{d.Room, d.Entries, d.EntryBytes + d.SnapshotBytes, written, d.Secret}
+}
+
+var logListing = listing[listedLog]{
+	field: "logs",
+	figures: map[string]func(listedLog) float64{
+		"entries": func(l listedLog) float64 { return float64(l.Entries) },
+		"bytes":   func(l listedLog) float64 { return float64(l.Bytes) },
+		"written": func(l listedLog) float64 { return float64(l.Written.UnixMilli()) },
+	},
+}
+
 func (s *Service) listLogs(c *call) *response {
 	filter, err := s.options.Rooms.AdmitListing(c.caller.login, c.query.Get("match"))
 	if err != nil {
 		return roomResponse(nil, err)
 	}
-	all := s.options.Logs.List(c.caller.login, filter, c.query.Get("after"))
-	body := pageOf("logs", all, c.limit, func(d roomlog.Description) (string, any) {
-		written := d.Written.UTC().Truncate(time.Millisecond)
-		return d.Room, listedLog{d.Room, d.Entries, d.EntryBytes + d.SnapshotBytes, written, d.Secret}
+	if refusal := logListing.checkSort(c); refusal != nil {
+		return refusal
+	}
+	search := searchOf(c)
+	matches := filter.Matches
+	filter.Matches = func(room string) bool { return matches(room) && search.finds(room) }
+	after := c.query.Get("after")
+	if logListing.figure(c) == nil { // the logs have an index by name, so a page needs no other rows
+		all := s.options.Logs.List(c.caller.login, filter, after)
+		body := pageOf("logs", all, c.limit, func(d roomlog.Description) (string, any) { return d.Room, describeLog(d) })
+		return jsonResponse(withWarning(body, filter.Warning))
+	}
+	page, _ := logListing.read(s, c, after, func(add func(string, listedLog)) (summary, error) {
+		for d := range s.options.Logs.List(c.caller.login, filter, "") {
+			add(d.Room, describeLog(d))
+		}
+		return nil, nil
 	})
-	return jsonResponse(withWarning(body, filter.Warning))
+	return jsonResponse(withWarning(logListing.body(page), filter.Warning))
 }
 
 func (s *Service) appendToLog(c *call) pending {

@@ -11,7 +11,7 @@ import (
 // patterns detect that. They match the escaped path, so that %2F can still name a queue whose name really looks so.
 var (
 	mergedAddress     = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9-]*(:|%3[Aa])/[^/]`)
-	mergedDestination = regexp.MustCompile(`(?i)^(temp-)?(queue|topic)(:|%3A)/[^/]`)
+	mergedDestination = regexp.MustCompile(`(?i)^((temp-)?(queue|topic)|subscription)(:|%3A)/[^/]`)
 )
 
 // restoreAddress returns the address that the caller wrote before slashes were merged. escaped and name are the path

@@ -3,7 +3,7 @@ package httpapi
 import (
 	"context"
 	"errors"
-	"slices"
+	"math"
 
 	"github.com/hyroute/hyroute/node/internal/rooms"
 )
@@ -35,17 +35,33 @@ func (s *Service) broadcast(c *call) pending {
 	}
 }
 
+var roomListing = listing[rooms.ListedRoom]{
+	field: "rooms",
+	figures: map[string]func(rooms.ListedRoom) float64{
+		"members": func(r rooms.ListedRoom) float64 { return float64(r.Members) },
+	},
+}
+
 func (s *Service) listRooms(c *call) *response {
 	filter, err := s.options.Rooms.AdmitListing(c.caller.login, c.query.Get("match"))
 	if err != nil {
 		return roomResponse(nil, err)
 	}
+	if refusal := roomListing.checkSort(c); refusal != nil {
+		return refusal
+	}
 	ctx, cancel := context.WithTimeout(s.ctx, c.timeout)
 	defer cancel()
-	found, complete, err := s.options.Rooms.List(ctx, c.caller.login, filter.Matches, c.query.Get("after"), c.limit+1)
-	body := pageOf("rooms", slices.Values(found), c.limit, func(r rooms.ListedRoom) (string, any) { return r.Name, r })
-	body["complete"] = complete
-	return roomResponse(withWarning(body, filter.Warning), err)
+	search := searchOf(c)
+	include := func(room string) bool { return filter.Matches(room) && search.finds(room) }
+	page, err := roomListing.read(s, c, c.query.Get("after"), func(add func(string, rooms.ListedRoom)) (summary, error) {
+		found, complete, err := s.options.Rooms.List(ctx, c.caller.login, include, "", math.MaxInt)
+		for _, room := range found {
+			add(room.Name, room)
+		}
+		return summary{"complete": complete}, err
+	})
+	return roomResponse(withWarning(roomListing.body(page), filter.Warning), err)
 }
 
 func (s *Service) members(c *call) *response {

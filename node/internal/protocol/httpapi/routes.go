@@ -21,7 +21,7 @@ const (
 // A route is one operation. openapi.json describes each.
 type route struct {
 	method  string
-	pattern string // below Prefix; a final parameter takes the rest of the path, since names can have slashes
+	pattern string // below Prefix; a parameter can have slashes, because a proxy may have decoded them
 	options []string
 	maxBody int // 0 if the route takes no body
 	// atomic means that the operation stores its Idempotency-Key together with its effect.
@@ -30,7 +30,9 @@ type route struct {
 }
 
 var (
-	listing    = []string{"match", "after", "limit"}
+	paged      = []string{"after", "limit"}
+	byPattern  = []string{"match", "contains", "sort", "after", "limit"}
+	byUser     = []string{"user", "contains", "sort", "after", "limit"}
 	waiting    = []string{"timeout"}
 	reading    = []string{"after", "limit", "last", "wait", "before"}
 	appending  = []string{"writer", "number", "timeout", "trim"}
@@ -49,15 +51,18 @@ var routes = []route{
 	{http.MethodGet, "rooms/{room}/members", nil, 0, false, (*Service).members},
 	{http.MethodDelete, "rooms/{room}/members/{member}", nil, 0, false, (*Service).remove},
 	{http.MethodPost, batchPattern, waiting, maxMessage, false, (*Service).batch},
-	{http.MethodGet, "rooms", listing, 0, false, (*Service).listRooms},
-	{http.MethodGet, "logs", listing, 0, false, (*Service).listLogs},
+	{http.MethodGet, "rooms", byPattern, 0, false, (*Service).listRooms},
+	{http.MethodGet, "logs", byPattern, 0, false, (*Service).listLogs},
 	{http.MethodGet, logPattern, reading, 0, false, (*Service).readLog},
 	{http.MethodPost, logPattern, appending, roomwire.MaxLogEntry, false, await((*Service).appendToLog)},
 	{http.MethodDelete, logPattern, []string{"permanent"}, 0, false, (*Service).deleteLog},
 	{http.MethodDelete, "log-entries/{room}", []string{"id", "user"}, 0, false, (*Service).eraseEntries},
-	{http.MethodGet, "queues", listing, 0, false, (*Service).listQueues},
-	{http.MethodGet, "connections", []string{"user", "after", "limit"}, 0, false, (*Service).listConnections},
-	{http.MethodGet, "users", []string{"after", "limit"}, 0, false, (*Service).listUsers},
+	{http.MethodGet, "queues", byPattern, 0, false, (*Service).listQueues},
+	{http.MethodGet, "queues/{name}", nil, 0, false, (*Service).inspectQueue},
+	{http.MethodGet, "dead-letters/{name}", paged, 0, false, (*Service).listDeadLetters},
+	{http.MethodGet, "usage", byUser, 0, false, (*Service).listUsage},
+	{http.MethodGet, "connections", byUser, 0, false, (*Service).listConnections},
+	{http.MethodGet, "users", paged, 0, false, (*Service).listUsers},
 	{http.MethodPost, "users/{user}/send", waiting, maxMessage, false, await((*Service).sendToUser)},
 	{http.MethodPost, logoutPattern, nil, 0, false, (*Service).logOut},
 	{method: http.MethodGet, pattern: "openapi.json"},
@@ -102,8 +107,10 @@ func (r *route) match(path string) (parameters [2]string, ok bool) {
 		}
 		end := len(path)
 		_, pattern, _ = strings.Cut(rest, "}")
-		if pattern != "" {
-			end = strings.IndexByte(path, '/')
+		if following, _, hasOther := strings.Cut(pattern, "{"); hasOther {
+			end = strings.Index(path, following)
+		} else {
+			end -= len(pattern)
 		}
 		if end <= 0 {
 			return parameters, false

@@ -10,6 +10,7 @@ import (
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/connections"
 	"github.com/hyroute/hyroute/node/internal/logouts"
+	"github.com/hyroute/hyroute/node/internal/paging"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/node/native"
 	"github.com/hyroute/hyroute/stubs"
@@ -39,16 +40,18 @@ type Options struct {
 
 // A Service serves calls on the node that owns the queues.
 type Service struct {
-	options Options
-	ctx     context.Context
-	callers *callerTable
-	keys    *keyTable
+	options  Options
+	ctx      context.Context
+	callers  *callerTable
+	keys     *keyTable
+	listings *paging.Cache
 }
 
 // New returns a Service that serves until ctx ends. The caller must then call Run.
 func New(ctx context.Context, o Options) (*Service, error) {
 	keys, err := newKeyTable(broker.AdmissionOf(o.Queues.Broker), o.Budget)
-	return &Service{options: o, ctx: ctx, callers: newCallerTable(o), keys: keys}, err
+	listings := &paging.Cache{Budget: o.Budget}
+	return &Service{options: o, ctx: ctx, callers: newCallerTable(o), keys: keys, listings: listings}, err
 }
 
 // Run expires idle callers and old keys. When the Service's context ends, it releases everything and returns.

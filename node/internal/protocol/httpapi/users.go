@@ -22,6 +22,8 @@ type listedUser struct {
 	Connections int    `json:"connections"`
 }
 
+var userListing = listing[listedUser]{field: "users"}
+
 type userReceipt struct {
 	Connections int `json:"connections"`
 	Received    int `json:"received"`
@@ -67,20 +69,18 @@ func (s *Service) listUsers(c *call) *response {
 	if refusal := admitListing(c); refusal != nil {
 		return refusal
 	}
-	after := c.query.Get("after")
-	users := slices.DeleteFunc(presence.Users(), func(user string) bool { return user <= after })
-	slices.Sort(users)
-	visible := func(yield func(listedUser) bool) {
-		for _, user := range users {
+	page, _ := userListing.read(s, c, c.query.Get("after"), func(add func(string, listedUser)) (summary, error) {
+		for _, user := range presence.Users() {
 			if resolver.Authorize(login.User(), destinations.Browse, resolver.UserTopic(user)) != nil {
 				continue
 			}
-			if n := len(presence.Connections(user)); n > 0 && !yield(listedUser{user, n}) {
-				return
+			if n := len(presence.Connections(user)); n > 0 {
+				add(user, listedUser{user, n})
 			}
 		}
-	}
-	body := pageOf("users", visible, c.limit, func(u listedUser) (string, any) { return u.User, u })
+		return nil, nil
+	})
+	body := userListing.body(page)
 	return jsonResponse(withWarning(body, s.whyNoUsers(c, destinations.Browse)))
 }
 

@@ -40,6 +40,14 @@ type Quotas struct {
 // SetLimit sets how many bytes each user may store; limit returns 0 for no limit.
 func (q *Quotas) SetLimit(limit func(user string) int) { q.limit.Store(&limit) }
 
+// Limit returns how many bytes a user may store under each of its quotas, or 0 for no limit.
+func (q *Quotas) Limit(user string) int {
+	if limitOf := q.limit.Load(); limitOf != nil {
+		return (*limitOf)(user)
+	}
+	return 0
+}
+
 // find returns a quota's usage, or nil. recent is an earlier result for any quota, which saves the lookup.
 func (q *Quotas) find(p QuotaKey, recent *Usage) *Usage {
 	if p.User == "" {
@@ -63,11 +71,10 @@ func (q *Quotas) Used(p QuotaKey, recent *Usage) int {
 
 // exceeded returns the limit that n more bytes would exceed, or 0. Concurrent senders can each overshoot it once.
 func (q *Quotas) exceeded(p QuotaKey, n int, recent *Usage) int {
-	limitOf := q.limit.Load()
-	if limitOf == nil || p.User == "" || n <= 0 {
+	if p.User == "" || n <= 0 {
 		return 0
 	}
-	if limit := (*limitOf)(p.User); limit > 0 && n > limit-q.Used(p, recent) {
+	if limit := q.Limit(p.User); limit > 0 && n > limit-q.Used(p, recent) {
 		return limit
 	}
 	return 0

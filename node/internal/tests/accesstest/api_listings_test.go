@@ -58,3 +58,31 @@ func (r *apiRun) listQueues(k *token) {
 	}
 	r.checkList(&user{rights: k.rights}, shown)
 }
+
+// inspectQueues asks for each queue by its name. Without the permission, the answer is the same whether it exists.
+func (r *apiRun) inspectQueues(k *token) {
+	for _, n := range r.used {
+		want := statusIf(k.rights.permit(browse, queue, n))
+		if want == 200 && !r.exists(target{kind: queue, name: n}) {
+			want = 404
+		}
+		path := url.PathEscape("queue:///" + r.dotted(n))
+		if r.call(k, "GET queues/"+path, "", want, nil) {
+			r.tally["inspected"]++
+			want = statusIf(k.rights.permit(browse, queue, name{"dead"}))
+		}
+		r.call(k, "GET dead-letters/"+path, "", want, nil)
+	}
+}
+
+func (r *apiRun) listUsage(k *token) {
+	manages := func(u *user) bool { return k.rights.permit(manage, topic, u.topic()) }
+	var page struct{ Usage []struct{ User string } }
+	r.call(k, "GET usage?limit=1000", "", statusIf(slices.ContainsFunc(r.users, manages)), &page)
+	for _, row := range page.Usage {
+		if !manages(&user{name: row.User}) {
+			panic("the usage of " + row.User + " is listed")
+		}
+		r.tally["usage"]++
+	}
+}

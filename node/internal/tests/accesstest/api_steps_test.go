@@ -49,6 +49,8 @@ func (r *apiRun) step() {
 		}
 		r.listConnections(k, u)
 		r.listQueues(k)
+		r.inspectQueues(k)
+		r.listUsage(k)
 	case n < 82:
 		var got struct{ Received int }
 		want := statusIf(k.rights.permit(send, topic, u.topic()))
