@@ -28,7 +28,8 @@ const (
 var (
 	errNoAPI = errors.New("the node does not serve the HTTP API: start it with --api or --console\n" +
 		"If it has one of them, check --node, and that a proxy forwards /api/v1/")
-	errNodeBusy = errors.New("the node cannot answer at the moment")
+	errNodeBusy  = errors.New("the node cannot answer at the moment")
+	errForbidden = errors.New("cannot list")
 )
 
 // An apiClient reads from the HTTP API of a node.
@@ -126,8 +127,11 @@ func apiRefusal(response *http.Response, body []byte) error {
 	switch status := response.StatusCode; {
 	case status == http.StatusNotFound && (refusal.Code == "" || refusal.Reason == "unsupported"):
 		return errNoAPI
-	case status == http.StatusNotFound && refusal.Reason == "bad-request":
-		return errors.New("the node is too old for this listing; upgrade it")
+	case status == http.StatusNotFound && refusal.Reason == "bad-request", status == http.StatusMethodNotAllowed:
+		return fmt.Errorf("the node has no route %s: it is too old, or a proxy has changed the path",
+			terminal.Line(response.Request.URL.EscapedPath()))
+	case status == http.StatusForbidden:
+		return fmt.Errorf("%w: %s", errForbidden, text)
 	case status == http.StatusUnauthorized:
 		return &host.Error{Code: host.Unauthorized, Err: errors.New(text)}
 	case status == http.StatusTooManyRequests, status == http.StatusServiceUnavailable:

@@ -6,12 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
-
-	"github.com/hyroute/hyroute/internal/terminal"
 )
 
 // apiPageSize is the most rows that the HTTP API puts in a page.
@@ -27,9 +23,16 @@ type apiListing[Row tableRow] struct {
 	empty      string // the note for a listing without rows
 	incomplete string // what "complete": false means
 
+	apiFlags
+}
+
+// apiFlags are the flags of a command that reads from the HTTP API.
+type apiFlags struct {
 	node   string
 	login  loginFlags
 	asJSON bool
+
+	client *apiClient // nil before the first call
 }
 
 type apiPage struct {
@@ -38,10 +41,29 @@ type apiPage struct {
 	Complete      bool
 }
 
-func (l *apiListing[Row]) flags(c *cobra.Command) {
-	nodeFlag(c, &l.node)
-	l.login.flags(c)
-	c.Flags().BoolVar(&l.asJSON, "json", false, "print one JSON object per line")
+func (a *apiFlags) flags(c *cobra.Command) {
+	nodeFlag(c, &a.node)
+	a.login.flags(c)
+	c.Flags().BoolVar(&a.asJSON, "json", false, "print one JSON object per line")
+}
+
+// read decodes the answer at a path into each of the targets.
+func (a *apiFlags) read(c *cobra.Command, path string, targets ...any) (err error) {
+	if a.client == nil {
+		if a.client, err = newAPIClient(a.node, a.login); err != nil {
+			return err
+		}
+	}
+	body, err := a.client.get(c.Context(), path)
+	if err != nil {
+		return err
+	}
+	for _, target := range targets {
+		if json.Unmarshal(body, target) != nil {
+			return errNoAPI // a site may answer every path with its page
+		}
+	}
+	return nil
 }
 
 func (l *apiListing[Row]) print(c *cobra.Command, path string, query url.Values) error {
@@ -68,18 +90,14 @@ func (l *apiListing[Row]) print(c *cobra.Command, path string, query url.Values)
 // fetch returns all pages combined.
 func (l *apiListing[Row]) fetch(c *cobra.Command, path string, query url.Values) (apiPage, error) {
 	all := apiPage{Complete: true}
-	client, err := newAPIClient(l.node, l.login)
-	if err != nil {
-		return all, err
-	}
 	for {
-		body, err := client.get(c.Context(), path+"?"+query.Encode())
-		if err != nil {
+		var body json.RawMessage
+		if err := l.read(c, path+"?"+query.Encode(), &body); err != nil {
 			return all, err
 		}
-		page, err := l.readPage(body)
+		page, err := readAPIPage(body, l.field)
 		if err != nil {
-			return all, errNoAPI // a site may answer every path with its page
+			return all, errNoAPI
 		}
 		all.rows = append(all.rows, page.rows...)
 		all.Warning = cmp.Or(all.Warning, page.Warning)
@@ -94,29 +112,30 @@ func (l *apiListing[Row]) fetch(c *cobra.Command, path string, query url.Values)
 	}
 }
 
-func (l *apiListing[Row]) readPage(body []byte) (apiPage, error) {
+func readAPIPage(body []byte, field string) (apiPage, error) {
 	page := apiPage{Complete: true}
 	var fields map[string]json.RawMessage
 	if err := errors.Join(json.Unmarshal(body, &page), json.Unmarshal(body, &fields)); err != nil {
 		return page, err
 	}
-	err := json.Unmarshal(fields[l.field], &page.rows)
+	err := json.Unmarshal(fields[field], &page.rows)
 	return page, err
 }
 
-func (l *apiListing[Row]) printTable(c *cobra.Command, rows []json.RawMessage) error {
-	w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 3, ' ', 0)
-	fmt.Fprintln(w, strings.Join(l.header, "\t"))
-	for _, raw := range rows {
-		var row Row
-		if err := json.Unmarshal(raw, &row); err != nil {
-			return fmt.Errorf("cannot read the node's answer: %w", err)
-		}
-		cells := row.cells()
-		for i, cell := range cells {
-			cells[i] = cmp.Or(terminal.Line(cell), "-")
-		}
-		fmt.Fprintln(w, strings.Join(cells, "\t"))
+func (l *apiListing[Row]) printTable(c *cobra.Command, raw []json.RawMessage) error {
+	rows, err := decodeRows[Row](raw)
+	if err != nil {
+		return err
 	}
-	return w.Flush()
+	return printTable(c.OutOrStdout(), l.header, rows)
+}
+
+func decodeRows[Row any](raw []json.RawMessage) ([]Row, error) {
+	rows := make([]Row, len(raw))
+	for i := range raw {
+		if err := json.Unmarshal(raw[i], &rows[i]); err != nil {
+			return nil, fmt.Errorf("cannot read the node's answer: %w", err)
+		}
+	}
+	return rows, nil
 }

@@ -57,3 +57,32 @@ func TestListingsReadEachKindOfAnswer(t *testing.T) {
 	expectExit(t, exitFailed, "too old", "", "connections", node)
 	expectExit(t, exitFailed, "--api or --console", "", "rooms", "members", "a", node)
 }
+
+func TestQueueAndUsage(t *testing.T) {
+	config := tempFile(t, "node.yaml", "auth: {jwt: {secret: "+strings.Repeat("secret", 6)+"}}")
+	_, address := serve(t, "--no-web", "--api", "--config", config)
+	node := "--node=" + address
+	token := func(rights ...string) {
+		arguments := append([]string{"token", "--config", config, "--user=ann", "--send=#", "--browse=#"}, rights...)
+		t.Setenv("HYROUTE_TOKEN", expectExit(t, 0, "", "", arguments...))
+	}
+	token("--manage=$users.*", "--consume=#")
+	expectExit(t, 0, "Nothing that you may see", "", "usage", node)
+	expectExit(t, 0, "", "", "publish", "--queue=a/b", strings.Repeat("x", 50_000), node)
+	expectExit(t, 0, "", "", "publish", "--queue=small", "x", node)
+	expectExit(t, 0, "1 ready, 0 held, 0 delayed\nSize       50.3 kB", "", "queue", "a/b", node)
+	expectExit(t, 0, `"holders":[]`, "", "queue", "--json", "a/b", node)
+	expectExit(t, exitFailed, "there is no queue", "", "queue", "other", node)
+
+	_, out, _ := once("", "usage", "--limit=1", node)
+	if !strings.Contains(out, "ann\n") || strings.Count(out, "queue:///a/b\n") != 1 || strings.Contains(out, "small") {
+		t.Error(out)
+	}
+	expectExit(t, 0, `"logs":[],"queues":[{"at":"queue:///a/b"`, "", "usage", "--json", node)
+	expectExit(t, exitUsage, "--limit", "", "usage", "--limit=0", node)
+	token()
+	code, out, problems := once("", "usage", node)
+	if code != 0 || !strings.Contains(out, "queue:///small") || !strings.Contains(problems, "warning: no users: ") {
+		t.Error(code, out, problems)
+	}
+}

@@ -4,31 +4,29 @@ import (
 	"errors"
 	"net/url"
 	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
 )
 
 type connectionRow struct {
-	User, Address, Protocol, Node string
-	AgeMs, WaitingBytes           int64
-	RoundTripMs                   *float64
+	User, Address, Protocol, Node, Client string
+	AgeMs, WaitingBytes                   int64
+	RoundTripMs                           *float64
 }
 
 func (r connectionRow) cells() []string {
-	age := (time.Duration(r.AgeMs) * time.Millisecond).Round(time.Second)
 	roundTrip := ""
 	if r.RoundTripMs != nil {
 		roundTrip = inMillis(*r.RoundTripMs)
 	}
 	waiting := strconv.FormatInt(r.WaitingBytes, 10)
-	return []string{r.User, r.Address, r.Protocol, r.Node, age.String(), waiting, roundTrip}
+	return []string{r.User, r.Address, r.Protocol, r.Node, inSeconds(r.AgeMs), waiting, roundTrip, r.Client}
 }
 
 func connectionsCommand() *cobra.Command {
 	listing := apiListing[connectionRow]{
 		field:      "connections",
-		header:     []string{"USER", "ADDRESS", "PROTOCOL", "NODE", "AGE", "WAITING", "ROUND TRIP"},
+		header:     []string{"USER", "ADDRESS", "PROTOCOL", "NODE", "AGE", "WAITING", "ROUND TRIP", "CLIENT"},
 		empty:      "No matching connections of users that you may manage.",
 		incomplete: "the figures of some node are missing",
 	}
@@ -38,7 +36,8 @@ func connectionsCommand() *cobra.Command {
 		Short: "List the connected clients",
 		Long: "List the clients of all protocols and nodes. The node needs --api or --console.\n\n" +
 			"You see the users for whose topic $users.ID you have the manage permission.\n" +
-			"WAITING counts the bytes that the node holds for a client.",
+			"WAITING counts the bytes that the node holds for a client.\n" +
+			"CLIENT is the ID that an MQTT, STOMP or AMQP client has given itself.",
 		Example: "  hyroute connections\n  hyroute connections --user ann --json",
 		Args:    argumentCount(0, 0, "no arguments; give a user with --user"),
 		RunE: func(c *cobra.Command, _ []string) error {

@@ -25,6 +25,7 @@ func queuesCommand() *cobra.Command {
 		Long: "List the queues, topics and durable subscriptions that you may browse.\n\n" +
 			"WAITING counts messages not yet delivered, HELD those delivered but not yet acknowledged.\n" +
 			"A subscription that you may manage is followed by its user and client.\n" +
+			"To see why one is growing, use 'hyroute queue'.\n" +
 			"To peek at, purge or requeue messages, use 'hyroute dead-letters'.\n" +
 			"To purge or delete a durable subscription, use 'hyroute subscriptions'.",
 		Example: "  hyroute queues\n" +
