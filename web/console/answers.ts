@@ -13,6 +13,7 @@ export interface Connections extends Paging {
   connections: {
     id: string;
     user?: string;
+    client?: string;
     address: string;
     runtime?: string;
     protocol: string;
@@ -47,16 +48,63 @@ export interface LogItem {
   cbor?: string;
 }
 
+export interface Queue {
+  at: string;
+  subscription?: string;
+  id?: string;
+  user?: string;
+  client?: string;
+  waiting: number;
+  ready: number;
+  delayed: number;
+  held: number;
+  consumers: number;
+  bytes: number;
+  memoryBytes: number;
+  oldestMs: number;
+  inPerSecond: number;
+  outPerSecond: number;
+  growing?: boolean;
+  deadLetters?: boolean;
+}
+
 export interface Queues extends Paging {
   waiting: number;
-  queues: {
-    at: string;
-    subscription?: string;
-    id?: string;
+  queues: Queue[];
+}
+
+export interface Holder {
+  connection?: string;
+  user?: string;
+  client?: string;
+  address?: string;
+  protocol?: string;
+  internal?: boolean;
+  offline?: boolean;
+  held: number;
+  heldBytes: number;
+  oldestMs: number;
+}
+
+export interface InspectedQueue extends Queue {
+  retrying: number;
+  failed: number;
+  holders: Holder[];
+}
+
+export interface DeadLetters extends Paging {
+  queue?: string;
+  messages: {
+    time?: string;
+    from?: string;
     user?: string;
-    client?: string;
-    waiting: number;
-    held: number;
-    consumers: number;
+    reason?: string;
+    size: number;
+    text?: string;
+    bytes?: string;
   }[];
+}
+
+export interface Usage extends Paging {
+  usage: { user: string; bytes: number; sentBytes: number; subscribedBytes: number; quotaBytes?: number }[];
 }

@@ -3,6 +3,7 @@ import { byId, complain, setText } from "../page/elements.ts";
 import type { Connections, Queues } from "./answers.ts";
 import { Listing } from "./listing.ts";
 import { poll } from "./poll.ts";
+import { QueueDetails } from "./queue-details.ts";
 import { Session } from "./session.ts";
 import { Tail } from "./tail.ts";
 import { Trend } from "./trend.ts";
@@ -15,6 +16,7 @@ const backlog = new Trend("queues", "--relay");
 const tail = new Tail();
 let session: Session | undefined;
 let listing: Listing | undefined;
+let queue: QueueDetails | undefined;
 
 function startSession(token: string): void {
   endSession();
@@ -33,6 +35,7 @@ function endSession(): void {
   session?.end();
   session = undefined;
   listing?.close();
+  queue?.close();
   tail.clear();
   connections.clear("Loading…");
   backlog.clear("Loading…");
@@ -59,8 +62,10 @@ function showAnswer(problem: string): void {
     return;
   }
   showState("live", "Connected", "");
+  const wasLocked = !byId("locked").hidden;
   byId("main").hidden = false;
   byId("locked").hidden = true;
+  if (wasLocked) byId("views").querySelector<HTMLElement>(".main")?.focus();
 }
 
 function showState(state: "live" | "waiting" | "bad", text: string, problem: string): void {
@@ -69,16 +74,20 @@ function showState(state: "live" | "waiting" | "bad", text: string, problem: str
   if (byId("trouble").textContent !== problem) complain(problem); // a screen reader would repeat it
 }
 
-/** Opens the view that the URL's fragment names, such as #rooms or #members=lobby. */
+/** Opens the view that the URL's fragment names, such as #rooms, #members=lobby or #queues&sort=bytes. */
 function showView(): void {
   if (!session) return;
-  const [first] = new URLSearchParams(location.hash.slice(1));
+  const place = new URLSearchParams(location.hash.slice(1));
+  const [first] = place;
   const known = first && (first[0] === "tail" || views.has(first[0]));
   const [name, subject] = known ? first : ["connections", ""];
   const view = views.get(name);
   const focusInTable = byId("rows").contains(document.activeElement);
   listing?.close();
-  listing = view && new Listing(session, name, subject);
+  listing = view && new Listing(session, name, subject, place.get("sort") ?? "");
+  queue?.close();
+  queue = name === "queue" ? new QueueDetails(session, subject) : undefined;
+  byId("queue").hidden = !queue;
   byId("listing").hidden = !view;
   byId("tail").hidden = name !== "tail";
   for (const link of byId("views").querySelectorAll("a")) {
@@ -86,7 +95,7 @@ function showView(): void {
     link.classList.toggle("main", current);
     link.setAttribute("aria-current", String(current));
   }
-  if (focusInTable) byId("title").focus();
+  if (focusInTable) byId(queue ? "queue-title" : "title").focus();
 }
 
 function pollTrends(session: Session): void {
@@ -115,7 +124,7 @@ byId("login").onsubmit = (event) => {
   }
   tokenInput.value = "";
   startSession(token);
-  byId("logout").focus();
+  byId("views").querySelector<HTMLElement>(".main")?.focus();
 };
 tokenInput.oninput = () => tokenInput.setCustomValidity("");
 byId("logout").onclick = () => {

@@ -6,6 +6,10 @@ export function count(value: number): string {
   return value.toLocaleString("en");
 }
 
+export function rate(perSecond: number): string {
+  return perSecond.toLocaleString("en", { maximumFractionDigits: perSecond < 100 ? 1 : 0 });
+}
+
 export function age(milliseconds: number): string {
   const seconds = Math.floor(milliseconds / 1000);
   const minutes = Math.floor(seconds / 60);
@@ -17,6 +21,17 @@ export function age(milliseconds: number): string {
 
 export function dateTime(time: string | undefined): string {
   return time ? new Date(time).toLocaleString() : "";
+}
+
+/** Escapes the characters that are invisible, or that would reverse the text around them. */
+export function printable(text: string): string {
+  const escaped = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  return text.replace(/[^\P{Cc}\s]|\p{Bidi_Control}/gu, escaped);
+}
+
+export function bytesOf(base64: string): Uint8Array {
+  const binary = atob(base64);
+  return new Uint8Array(binary.length).map((_, i) => binary.charCodeAt(i));
 }
 
 /** The beginning of a value, as text. */

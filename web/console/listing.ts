@@ -1,9 +1,16 @@
 import { byId, setText } from "../page/elements.ts";
-import { count } from "./format.ts";
+import { count, printable } from "./format.ts";
 import { poll } from "./poll.ts";
 import type { Session } from "./session.ts";
 import { Table } from "./table.ts";
-import { limit, linkTo, type Page, type View, views } from "./views.ts";
+import { linkTo, type Page, type View } from "./view.ts";
+import { views } from "./views.ts";
+
+/** Where a page begins. */
+interface Cursor {
+  after: string;
+  skipped: number;
+}
 
 const incomplete = "This list may be incomplete, because a node has not answered or has just restarted.";
 
@@ -12,21 +19,24 @@ export class Listing {
   readonly #session: Session;
   readonly #view: View;
   readonly #subject: string;
+  readonly #sort: string;
   readonly #table: Table;
-  /** The `next` of each page before the current one. */
-  #cursors: string[] = [];
+  /** The beginning of each page from the second to the current one. */
+  #cursors: Cursor[] = [];
   #polling = new AbortController();
 
-  constructor(session: Session, name: string, subject: string) {
+  constructor(session: Session, name: string, subject: string, sort: string) {
     const view = views.get(name)!;
     this.#session = session;
     this.#view = view;
     this.#subject = subject;
+    this.#sort = sort || (view.sort ?? "");
     this.#table = new Table(byId("rows"), view.columns);
-    setText(byId("title"), view.parent ? `${view.title} ${subject}` : view.title);
+    setText(byId("title"), view.parent ? `${view.title} ${printable(subject)}` : view.title);
     byId("refresh").hidden = !view.once;
     byId("refresh").onclick = () => this.#open([]);
-    this.#offerFilter(name);
+    this.#offerSearch(name, sort);
+    this.#offerSorting(name);
     this.#show({ rows: [] });
     this.#open([]);
   }
@@ -34,31 +44,47 @@ export class Listing {
   close(): void {
     this.#polling.abort();
     this.#show({ rows: [] });
+    byId("rows").replaceChildren();
+    setText(byId("title"), "");
+    byId<HTMLInputElement>("filter").value = "";
   }
 
-  #offerFilter(name: string): void {
-    const { filter } = this.#view;
+  #offerSearch(name: string, sort: string): void {
+    const { search } = this.#view;
     const input = byId<HTMLInputElement>("filter");
-    byId("search").hidden = !filter;
-    if (!filter) return;
-    setText(byId("filter-label"), filter.label);
-    input.placeholder = filter.placeholder;
+    byId("search").hidden = !search;
+    if (!search) return;
+    input.placeholder = search;
     input.value = this.#subject;
     byId("search").onsubmit = (event) => {
       event.preventDefault();
-      if (input.value === this.#subject) this.#open([]);
-      else location.hash = linkTo(name, input.value);
+      const subject = input.value.trim();
+      if (subject === this.#subject) this.#open([]);
+      else location.hash = linkTo(name, subject, sort);
     };
   }
 
-  #open(cursors: string[]): void {
+  /** A narrow screen has no headings, so it gets a menu. */
+  #offerSorting(name: string): void {
+    const linkOf = (sort: string): string => linkTo(name, this.#subject, sort);
+    const menu = byId<HTMLSelectElement>("sort");
+    const options = this.#view.columns.flatMap(([heading, , sort]) => (sort ? [new Option(heading, sort)] : []));
+    this.#table.offerSorting(this.#sort, linkOf);
+    byId("order").hidden = options.length === 0;
+    menu.replaceChildren(...options);
+    menu.value = this.#sort;
+    menu.onchange = () => location.assign(linkOf(menu.value));
+  }
+
+  #open(cursors: Cursor[]): void {
     this.#cursors = cursors;
     this.#polling.abort();
     this.#polling = new AbortController();
     setText(byId("range"), "Loading…");
+    const choice = { subject: this.#subject, sort: this.#sort, after: cursors.at(-1)?.after ?? "" };
     void poll(this.#polling.signal, {
       once: this.#view.once,
-      read: () => this.#view.read(this.#session, this.#subject, cursors.at(-1) ?? ""),
+      read: () => this.#view.read(this.#session, choice),
       show: (page) => this.#show(page),
       failed: (text) => setText(byId("notice"), `This list is not up to date. ${text}`),
       refused: (warning) => this.#show({ rows: [], warning }),
@@ -67,11 +93,12 @@ export class Listing {
 
   #show(page: Page): void {
     const cursors = this.#cursors;
+    const skipped = cursors.at(-1)?.skipped ?? 0;
     this.#table.show(page.rows);
-    setText(byId("notice"), page.warning ?? (page.complete === false ? incomplete : ""));
-    setText(byId("range"), rangeOf(page, cursors.length * limit));
+    setText(byId("notice"), printable(page.warning ?? (page.complete === false ? incomplete : "")));
+    setText(byId("range"), rangeOf(page, skipped));
     const previous = cursors.length > 0 ? cursors.slice(0, -1) : undefined;
-    const next = page.next ? [...cursors, page.next] : undefined;
+    const next = page.next ? [...cursors, { after: page.next, skipped: skipped + page.rows.length }] : undefined;
     for (const [id, target] of Object.entries({ previous, next })) {
       const button = byId(id);
       button.hidden = !previous && !next;

@@ -1,3 +1,5 @@
+import { parseExactly } from "./json.ts";
+
 const requestTimeout = 60_000;
 
 /** The node's own URL, which may have a proxy's prefix. */
@@ -66,7 +68,8 @@ export class Session {
     const headers: HeadersInit = this.token ? { Authorization: `Bearer ${this.token}` } : {};
     try {
       const response = await fetch(url, { headers, cache: "no-store", signal: AbortSignal.timeout(requestTimeout) });
-      return { status: response.status, body: await response.json().catch(() => undefined) };
+      const body = response.text().then((text) => parseExactly(text) as { text?: string });
+      return { status: response.status, body: await body.catch(() => undefined) };
     } catch {
       return { status: 0 };
     }

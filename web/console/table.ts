@@ -1,7 +1,8 @@
 import { make, setText } from "../page/elements.ts";
+import { printable } from "./format.ts";
 
-/** A column's heading, and the class of its cells. */
-export type Column = [heading: string, style?: "number" | "short" | "code"];
+/** A column's heading, the class of its cells, and the name of its order in the HTTP API. */
+export type Column = [heading: string, style?: "" | "number" | "short" | "code" | "badge", sort?: string];
 
 export interface Row {
   /** Identifies the row from one update to the next. */
@@ -9,6 +10,8 @@ export interface Row {
   cells: (string | undefined)[];
   /** Where the first cell leads. */
   link?: string;
+  /** Makes the row stand out. */
+  mark?: "growing" | "dead-letters";
 }
 
 /** A table of plain text. It is updated in place, so that the keyboard's focus and a selection stay. */
@@ -28,15 +31,28 @@ export class Table {
     this.show([]);
   }
 
+  /** Turns the headings into links that choose an order. */
+  offerSorting(current: string, linkOf: (sort: string) => string): void {
+    for (const [i, [heading, , sort]] of this.#columns.entries()) {
+      if (!sort) continue;
+      const anchor = make("a", "", heading);
+      anchor.href = linkOf(sort);
+      this.#headings[i]!.replaceChildren(anchor);
+      if (sort === current) this.#headings[i]!.ariaSort = sort === "name" ? "ascending" : "descending";
+    }
+  }
+
   /** Shows these rows, without the columns that are empty in all of them. */
   show(rows: Row[]): void {
     const used = this.#columns.map((_, i) => rows.some(({ cells }) => cells[i]));
     for (const [i, heading] of this.#headings.entries()) heading.hidden = !used[i];
     this.#arrange(rows);
-    for (const { key, cells } of rows) {
-      for (const cell of this.#elements.get(key)!.cells) {
+    for (const { key, cells, mark = "" } of rows) {
+      const element = this.#elements.get(key)!;
+      element.dataset.mark = mark;
+      for (const cell of element.cells) {
         cell.hidden = !used[cell.cellIndex];
-        setText(cell.querySelector("a") ?? cell, cells[cell.cellIndex] ?? "");
+        setText(cell.querySelector("a") ?? cell, printable(cells[cell.cellIndex] ?? ""));
       }
     }
   }

@@ -2,6 +2,7 @@ import { byId, setText } from "../page/elements.ts";
 import type { Delivered, Runtime, Warning } from "../src/index.ts";
 import { count, preview } from "./format.ts";
 import { root } from "./session.ts";
+import { mqttWarning, withoutPrefix } from "./spelling.ts";
 import { type Column, type Row, Table } from "./table.ts";
 
 const maxRows = 200;
@@ -17,7 +18,8 @@ export class Tail {
   #received = 0;
   #drawing = false;
 
-  async follow(topic: string, token: string): Promise<void> {
+  async follow(typed: string, token: string): Promise<void> {
+    const topic = withoutPrefix(typed);
     this.clear();
     this.#following = new AbortController();
     const { signal } = this.#following;
@@ -25,6 +27,7 @@ export class Tail {
     setText(byId("tail-state"), "Subscribing…");
     try {
       checkPlain(topic);
+      setText(byId("tail-notice"), mqttWarning(topic));
       const runtime = await this.#connect(token, signal);
       const add = (message: Delivered): void => {
         if (!signal.aborted) this.#add(message);
@@ -88,7 +91,9 @@ export class Tail {
     setText(byId("tail-notice"), `${timeOfDay.format()}: ${text}`);
   }
 
-  #add({ from, user, value }: Delivered): void {
+  #add(message: Delivered): void {
+    const { from, user, contentType = "" } = message;
+    const value = /[/+]json\b/i.test(contentType) ? message.text() : message.value; // parsing rounds large numbers
     this.#received++;
     const key = count(this.#received);
     this.#rows.unshift({ key, cells: [key, timeOfDay.format(), from, user, preview(value)] });
@@ -104,6 +109,6 @@ export class Tail {
 
 /** Refuses the names with which a subscription would take messages from a queue, or set its parameters. */
 function checkPlain(topic: string): void {
-  if (!/::|\?/.test(topic)) return;
-  throw new Error("The console only reads, so it follows no name with :: (a topic's queue) or ? (parameters).");
+  if (!/^\/queue\/|::|\?/.test(topic)) return;
+  throw new Error("The console only reads, so it follows no queue, and no name with ? (parameters).");
 }

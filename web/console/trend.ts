@@ -8,9 +8,6 @@ const span = 5;
 /** A longer pause between two samples is drawn as a gap. */
 const maxPause = 0.1;
 
-const compact = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
-const wholeSteps = Array.from({ length: 12 }, (_, power) => [1, 2, 5].map((step) => step * 10 ** power)).flat();
-
 /** A current figure, with a plot of its last minutes. */
 export class Trend {
   readonly #figure: HTMLElement;
@@ -40,7 +37,7 @@ export class Trend {
     this.#plot.setData([samples.map(({ time }) => time - now), values]);
     setText(this.#figure, complete ? count(value) : `at least ${count(value)}`);
     const peak = Math.max(...values.map(Number));
-    this.#box.setAttribute("aria-label", `The highest value of the last ${span} minutes is ${count(peak)}.`);
+    this.#describe(`The highest value of the last ${span} minutes is ${count(peak)}.`);
     this.#box.classList.remove("empty");
   }
 
@@ -53,8 +50,13 @@ export class Trend {
     this.#samples = [];
     this.#plot.setData([[], []]);
     setText(this.#figure, "");
-    this.#box.setAttribute("aria-label", text);
+    this.#describe(text);
     this.#box.classList.add("empty");
+  }
+
+  #describe(text: string): void {
+    this.#box.setAttribute("aria-label", text);
+    this.#box.title = text;
   }
 
   #resize(): void {
@@ -65,30 +67,19 @@ export class Trend {
 
 function plotOptions(color: string): uPlot.Options {
   const themed = (name: string) => () => getComputedStyle(document.documentElement).getPropertyValue(name);
-  const grid = { stroke: themed("--grid"), width: 1 };
-  const axis = {
-    stroke: themed("--soft"),
-    grid,
-    ticks: { show: false },
-    font: "12px system-ui, sans-serif",
-    incrs: wholeSteps,
-  };
   const newest = (plot: uPlot): number[] => [plot.data[0].length - 1];
   const points = { show: true, filter: newest, size: 6, fill: themed(color) };
   return {
     width: 300,
     height: 100,
-    padding: [8, 14, 0, 0],
+    padding: [4, 4, 4, 0],
     legend: { show: false },
     cursor: { show: false },
     scales: {
       x: { time: false, range: [-span, 0] },
       y: { range: (_plot, _min, max) => [0, Math.max(2, max * 1.15)] },
     },
-    axes: [
-      { ...axis, size: 20, values: (_plot, times) => times.map((time) => (time ? `${time} min` : "now")) },
-      { ...axis, size: 40, space: 18, values: (_plot, values) => values.map(compact.format) },
-    ],
+    axes: [{ show: false }, { show: false }],
     series: [{}, { stroke: themed(color), fill: themed(`${color}-wash`), width: 2, points }],
   };
 }

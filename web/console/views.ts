@@ -1,78 +1,83 @@
 // The console's listings: which route each one reads, and its columns.
 import { byteSize, milliseconds } from "../page/words.ts";
 import { decode } from "../src/base/cbor.ts";
-import type { Connections, LogItem, Logs, Members, Paging, Queues, Rooms } from "./answers.ts";
-import { age, count, dateTime, preview } from "./format.ts";
-import type { Session } from "./session.ts";
-import type { Column, Row } from "./table.ts";
-
-/** The rows of one page. */
-export const limit = 50;
-
-export interface Page extends Paging {
-  rows: Row[];
-}
-
-export interface View {
-  title: string;
-  /** For the view of one room, the listing that leads to it. */
-  parent?: string;
-  filter?: { label: string; placeholder: string };
-  /** The view is read only on request, because its answer can have megabytes. */
-  once?: boolean;
-  columns: Column[];
-  /** `subject` is the filter's text, or the room's name. `after` is the previous page's `next`. */
-  read(session: Session, subject: string, after: string): Promise<Page>;
-}
-
-export function linkTo(view: string, subject: string): string {
-  return subject ? `#${new URLSearchParams({ [view]: subject })}` : `#${view}`;
-}
+import type { Connections, LogItem, Logs, Members, Rooms, Usage } from "./answers.ts";
+import { age, bytesOf, count, dateTime, preview } from "./format.ts";
+import { deadLetters, queues } from "./queue-views.ts";
+import type { Query, Session } from "./session.ts";
+import { limit, linkTo, type Page, queryOf, type View } from "./view.ts";
 
 const connections: View = {
   title: "Connections",
-  filter: { label: "User", placeholder: "A user's whole ID" },
+  search: "Part of a user, client ID or address",
+  sort: "name",
   columns: [
-    ["User"],
+    ["User", "", "name"],
     ["Address", "short"],
     ["Protocol", "short"],
     ["Node"],
-    ["Runtime", "code"],
-    ["Age", "number"],
-    ["Waiting", "number"],
-    ["Round trip", "number"],
+    ["Client", "code"],
+    ["Age", "number", "ageMs"],
+    ["Waiting", "number", "waitingBytes"],
+    ["Round trip", "number", "roundTripMs"],
   ],
-  async read(session, user, after) {
-    const answer = await session.get<Connections>("connections", { user, after, limit });
-    const rows = answer.connections.map(
-      ({ id, user, address, protocol, node, runtime, ageMs, waitingBytes, roundTripMs }) => {
-        const roundTrip = roundTripMs === undefined ? "" : milliseconds(roundTripMs);
-        return {
-          key: JSON.stringify([id, user]),
-          link: user && linkTo("connections", user),
-          cells: [
-            user ?? "(anonymous)",
-            address,
-            protocol,
-            node,
-            runtime,
-            age(ageMs),
-            byteSize(waitingBytes),
-            roundTrip,
-          ],
-        };
-      },
-    );
+  read: (session, { subject, sort, after }) => readConnections(session, { contains: subject, sort, after }),
+};
+
+const user: View = {
+  title: "Connections of",
+  parent: "connections",
+  sort: connections.sort,
+  columns: connections.columns,
+  read: (session, { subject, sort, after }) => readConnections(session, { user: subject, sort, after }),
+};
+
+async function readConnections(session: Session, query: Query): Promise<Page> {
+  const answer = await session.get<Connections>("connections", { ...query, limit });
+  const rows = answer.connections.map((connection) => {
+    const { id, user, client, address, protocol, node, runtime, ageMs, waitingBytes, roundTripMs } = connection;
+    const figures = [age(ageMs), byteSize(waitingBytes), roundTripMs === undefined ? "" : milliseconds(roundTripMs)];
+    return {
+      key: JSON.stringify([id, user]),
+      link: user && linkTo("user", user),
+      cells: [user ?? "(anonymous)", address, protocol, node, client ?? runtime, ...figures],
+    };
+  });
+  return { ...answer, rows };
+}
+
+const usage: View = {
+  title: "What users store",
+  search: "Part of a user",
+  sort: "bytes",
+  columns: [
+    ["User", "", "name"],
+    ["Size", "number", "bytes"],
+    ["Sent", "number", "sentBytes"],
+    ["Subscribed", "number", "subscribedBytes"],
+    ["Quota", "number"],
+  ],
+  async read(session, { subject, sort, after }) {
+    const answer = await session.get<Usage>("usage", { contains: subject, sort, after, limit });
+    const rows = answer.usage.map(({ user, bytes, sentBytes, subscribedBytes, quotaBytes }) => ({
+      key: user,
+      link: linkTo("user", user),
+      cells: [user, ...[bytes, sentBytes, subscribedBytes].map(byteSize), quotaBytes ? byteSize(quotaBytes) : ""],
+    }));
     return { ...answer, rows };
   },
 };
 
 const rooms: View = {
   title: "Rooms",
-  filter: { label: "Pattern", placeholder: "team.#" },
-  columns: [["Room"], ["Members", "number"]],
-  async read(session, match, after) {
-    const answer = await session.get<Rooms>("rooms", { match, after, limit });
+  search: "Part of a name, or team.#",
+  sort: "name",
+  columns: [
+    ["Room", "", "name"],
+    ["Members", "number", "members"],
+  ],
+  async read(session, choice) {
+    const answer = await session.get<Rooms>("rooms", queryOf(choice));
     const rows = answer.rooms.map(({ room, members }) => ({
       key: room,
       link: linkTo("members", room),
@@ -86,7 +91,7 @@ const members: View = {
   title: "Members of",
   parent: "rooms",
   columns: [["User"], ["Address", "code"], ["Access", "short"], ["State", "code"]],
-  async read(session, room, after) {
+  async read(session, { subject: room, after }) {
     const { members, complete } = await session.get<Members>(`rooms/${encodeURIComponent(room)}/members`);
     const start = Number(after); // the route has no pages
     const end = start + limit;
@@ -100,10 +105,17 @@ const members: View = {
 
 const logs: View = {
   title: "Logs",
-  filter: rooms.filter,
-  columns: [["Room"], ["Secret", "short"], ["Entries", "number"], ["Size", "number"], ["Last written", "number"]],
-  async read(session, match, after) {
-    const answer = await session.get<Logs>("logs", { match, after, limit });
+  search: rooms.search,
+  sort: "name",
+  columns: [
+    ["Room", "", "name"],
+    ["Secret", "short"],
+    ["Entries", "number", "entries"],
+    ["Size", "number", "bytes"],
+    ["Last written", "number", "written"],
+  ],
+  async read(session, choice) {
+    const answer = await session.get<Logs>("logs", queryOf(choice));
     const rows = answer.logs.map(({ room, secret, entries, bytes, written }) => ({
       key: room,
       link: linkTo("entries", room),
@@ -118,7 +130,7 @@ const entries: View = {
   parent: "logs",
   once: true,
   columns: [["Entry", "short"], ["Time", "short"], ["User"], ["Value", "code"]],
-  async read(session, room, before) {
+  async read(session, { subject: room, after: before }) {
     const route = `logs/${encodeURIComponent(room)}`;
     const { items } = await session.get<{ items: LogItem[] }>(route, { last: limit, before });
     const rows = items.map((item, i) => ({
@@ -137,8 +149,7 @@ const entries: View = {
 function valueIn(item: LogItem): unknown {
   const base64 = item.bytes ?? item.cbor;
   if (base64 === undefined) return item.text ?? item.value;
-  const binary = atob(base64);
-  const bytes = new Uint8Array(binary.length).map((_, i) => binary.charCodeAt(i));
+  const bytes = bytesOf(base64);
   try {
     return item.cbor ? decode(bytes) : bytes;
   } catch {
@@ -146,26 +157,6 @@ function valueIn(item: LogItem): unknown {
   }
 }
 
-const queues: View = {
-  title: "Queues, topics and subscriptions",
-  filter: { label: "Pattern", placeholder: "orders.#" },
-  columns: [
-    ["Name"],
-    ["Subscription"],
-    ["User"],
-    ["Client", "code"],
-    ["Waiting", "number"],
-    ["Held", "number"],
-    ["Consumers", "number"],
-  ],
-  async read(session, match, after) {
-    const answer = await session.get<Queues>("queues", { match, after, limit });
-    const rows = answer.queues.map(({ at, subscription, id, user, client, waiting, held, consumers }) => ({
-      key: JSON.stringify([at, subscription, id, user, client]),
-      cells: [at, subscription, user, client, count(waiting), count(held), count(consumers)],
-    }));
-    return { ...answer, rows };
-  },
-};
-
-export const views = new Map<string, View>(Object.entries({ connections, rooms, members, logs, entries, queues }));
+export const views = new Map<string, View>(
+  Object.entries({ connections, user, rooms, members, logs, entries, queues, queue: deadLetters, usage }),
+);

@@ -1,0 +1,105 @@
+import { byId, make, setText } from "../page/elements.ts";
+import { byteSize } from "../page/words.ts";
+import type { Holder, InspectedQueue } from "./answers.ts";
+import { age, count, printable, rate } from "./format.ts";
+import { poll } from "./poll.ts";
+import { markOf } from "./queue-views.ts";
+import type { Session } from "./session.ts";
+import { type Column, type Row, Table } from "./table.ts";
+
+const figures: [label: string, text: (queue: InspectedQueue) => string][] = [
+  ["In", ({ inPerSecond }) => `${rate(inPerSecond)}/s`],
+  ["Out", ({ outPerSecond }) => `${rate(outPerSecond)}/s`],
+  ["Ready", ({ ready }) => count(ready)],
+  ["Held", ({ held }) => count(held)],
+  ["Scheduled", ({ delayed, retrying }) => count(delayed - retrying)],
+  ["Retrying", ({ retrying }) => count(retrying)],
+  ["Failed", ({ failed }) => count(failed)],
+  ["Oldest", ({ oldestMs }) => (oldestMs > 0 ? age(oldestMs) : "none")],
+  ["Size", ({ bytes }) => byteSize(bytes)],
+  ["In memory", ({ memoryBytes }) => byteSize(memoryBytes)],
+];
+
+const columns: Column[] = [
+  ["Consumer"],
+  ["Address", "short"],
+  ["Protocol", "short"],
+  ["Client", "code"],
+  ["Held", "number"],
+  ["Size", "number"],
+  ["Oldest", "number"],
+];
+
+/** Shows one queue's figures and consumers, and keeps them up to date until it is closed. */
+export class QueueDetails {
+  readonly #table = new Table(byId("holders"), columns);
+  readonly #values = figures.map(() => make("dd"));
+  readonly #polling = new AbortController();
+
+  constructor(session: Session, name: string) {
+    const items = figures.map(([label], i) => {
+      const item = make("div");
+      item.append(make("dt", "", label), this.#values[i]!);
+      return item;
+    });
+    byId("figures").replaceChildren(...items);
+    this.#clear("");
+    setText(byId("queue-title"), printable(name));
+    void poll(this.#polling.signal, {
+      read: () => session.get<InspectedQueue>(`queues/${encodeURIComponent(name)}`),
+      show: (queue) => this.#show(queue),
+      failed: (text) => setText(byId("queue-notice"), `These figures are not up to date. ${printable(text)}`),
+      refused: (text) => this.#clear(text),
+    });
+  }
+
+  close(): void {
+    this.#polling.abort();
+    this.#clear("");
+    setText(byId("queue-title"), "");
+  }
+
+  #clear(notice: string): void {
+    byId("figures").hidden = true;
+    for (const value of this.#values) setText(value, "");
+    this.#table.show([]);
+    this.#showMark(undefined);
+    setText(byId("queue-notice"), printable(notice));
+  }
+
+  #show(queue: InspectedQueue): void {
+    const { at, subscription, holders } = queue;
+    setText(byId("queue-title"), printable(subscription ? `${at} for ${subscription}` : at));
+    byId("figures").hidden = false;
+    for (const [i, [, text]] of figures.entries()) setText(this.#values[i]!, text(queue));
+    this.#table.show(holders.map(rowOf));
+    this.#showMark(markOf(queue));
+    setText(byId("queue-notice"), holders.length === 0 ? "This queue has no consumer." : "");
+  }
+
+  #showMark(mark: Row["mark"]): void {
+    byId("queue-state").dataset.mark = mark ?? "";
+    setText(byId("queue-state"), mark?.replace("-", " ") ?? "");
+  }
+}
+
+function rowOf(holder: Holder, place: number): Row {
+  const { connection, client, address, protocol, offline, held, heldBytes, oldestMs } = holder;
+  return {
+    key: String(place),
+    cells: [
+      userOf(holder),
+      offline ? "(offline)" : address,
+      protocol,
+      client ?? connection,
+      count(held),
+      byteSize(heldBytes),
+      held > 0 ? age(oldestMs) : "",
+    ],
+  };
+}
+
+function userOf({ user, connection, internal }: Holder): string {
+  if (internal) return "(the node)";
+  return user ?? (connection ? "(anonymous)" : "(not shown to you)");
+}
