@@ -53,9 +53,14 @@ func TestHairpinIsOnlyForOpenAllocations(t *testing.T) {
 	}
 }
 
+func loopbackRelays(t *testing.T, advertised netip.Addr, ports PortRange) *relays {
+	s := start(t, nil)
+	return newRelays(advertised, s.listener, ports, newDestinations(advertised, false), s.usage)
+}
+
 func checkEndedAllocation(t *testing.T, advertised netip.Addr) {
 	ports := PortRange{49152, 65535}
-	r := newRelays(advertised, loopback, ports, newDestinations(advertised, false))
+	r := loopbackRelays(t, advertised, ports)
 	open := func() (net.PacketConn, net.Addr) {
 		for port := ports.First; port < ports.Last; port++ {
 			if socket, at, err := r.open("udp4", port); err == nil {

@@ -58,6 +58,10 @@ func allocateRaw(t *testing.T, s *Server) *rawClient {
 	socket, err := net.Dial("udp", s.Addr().String())
 	testbed.Check(t, err)
 	t.Cleanup(func() { socket.Close() })
+	return allocateRawOn(t, s, socket)
+}
+
+func allocateRawOn(t *testing.T, s *Server, socket net.Conn) *rawClient {
 	c := &rawClient{t: t, socket: socket}
 	udp := stun.RawAttribute{Type: stun.AttrRequestedTransport, Value: []byte{17, 0, 0, 0}}
 	var nonce stun.Nonce

@@ -35,7 +35,7 @@ func TestCredentialsEndWithTheLogin(t *testing.T) {
 }
 
 func TestOnlyUDPIsRelayed(t *testing.T) {
-	r := newRelays(loopback, loopback, PortRange{50000, 50009}, &destinations{})
+	r := loopbackRelays(t, loopback, PortRange{50000, 50009})
 	_, _, listenErr := r.AllocateListener(turn.AllocateListenerConfig{Network: "tcp4"})
 	_, dialErr := r.AllocateConn(turn.AllocateConnConfig{Network: "tcp4"})
 	if !errors.Is(listenErr, errOnlyUDP) || !errors.Is(dialErr, errOnlyUDP) {

@@ -20,18 +20,18 @@ func newQuota(l Limits) *quota {
 	return &quota{limits: l, users: map[string]int{}, networks: map[netip.Prefix]int{}}
 }
 
-// mayAllocate is a turn.QuotaHandler.
-func (q *quota) mayAllocate(user, _ string, from net.Addr) bool {
+// check returns the quota that forbids another allocation, or "".
+func (q *quota) check(user string, from net.Addr) Refusal {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.users[user] < q.limits.PerUser && q.networks[network(from)] < q.limits.PerAddress
+	switch {
+	case q.users[user] >= q.limits.PerUser:
+		return RefusedUserQuota
+	case q.networks[network(from)] >= q.limits.PerAddress:
+		return RefusedAddressQuota
+	}
+	return ""
 }
-
-func (q *quota) created(from, _ net.Addr, _, user, _ string, _ net.Addr, _ int) {
-	q.count(user, from, 1)
-}
-
-func (q *quota) deleted(from, _ net.Addr, _, user, _ string) { q.count(user, from, -1) }
 
 func (q *quota) count(user string, from net.Addr, by int) {
 	q.mu.Lock()

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"syscall"
 
 	"github.com/pion/turn/v5"
 
@@ -20,15 +21,16 @@ var errOpenFileLimit = errors.New("turn: the remaining file descriptors are rese
 
 // relays opens the sockets of relayed addresses. It is a turn.RelayAddressGenerator.
 type relays struct {
-	ip      netip.Addr // the address advertised to clients
-	bind    netip.Addr
-	ports   PortRange
-	allowed *destinations
-	hairpin *hairpin
+	ip       netip.Addr // the address advertised to clients
+	listener *listener
+	ports    PortRange
+	allowed  *destinations
+	hairpin  *hairpin
+	usage    *usage
 }
 
-func newRelays(ip, bind netip.Addr, ports PortRange, allowed *destinations) *relays {
-	r := &relays{ip: ip, bind: bind, ports: ports, allowed: allowed}
+func newRelays(ip netip.Addr, l *listener, ports PortRange, allowed *destinations, u *usage) *relays {
+	r := &relays{ip: ip, listener: l, ports: ports, allowed: allowed, usage: u}
 	r.hairpin = newHairpin(ip, r.local())
 	return r
 }
@@ -39,8 +41,24 @@ func (r *relays) Validate() error { return nil }
 // AllocatePacketConn opens a UDP socket on a port of the configured range.
 func (r *relays) AllocatePacketConn(c turn.AllocateListenerConfig) (net.PacketConn, net.Addr, error) {
 	if (c.Network == "udp4") != r.ip.Is4() {
+		r.refused(RefusedUnsupported, c.UserID)
 		return nil, nil, fmt.Errorf("turn: no %s relay at %s", c.Network, r.ip)
 	}
+	socket, at, err := r.openInRange(c)
+	switch {
+	case errors.Is(err, errOpenFileLimit), errors.Is(err, syscall.EMFILE):
+		r.refused(RefusedOpenFiles, c.UserID)
+	case err != nil:
+		r.refused(RefusedPorts, c.UserID)
+	}
+	return socket, at, err
+}
+
+func (r *relays) refused(reason Refusal, user string) {
+	r.usage.refused(reason, &r.listener.current.Load().client, user)
+}
+
+func (r *relays) openInRange(c turn.AllocateListenerConfig) (net.PacketConn, net.Addr, error) {
 	if c.RequestedPort != 0 { // the upper port of a reserved pair
 		if c.RequestedPort < int(r.ports.First) || c.RequestedPort > int(r.ports.Last) {
 			return nil, nil, fmt.Errorf("turn: port %d is outside of %d-%d", c.RequestedPort, r.ports.First,
@@ -48,7 +66,7 @@ func (r *relays) AllocatePacketConn(c turn.AllocateListenerConfig) (net.PacketCo
 		}
 		return r.open(c.Network, uint16(c.RequestedPort))
 	}
-	size := int(r.ports.Last) - int(r.ports.First) + 1
+	size := r.ports.size()
 	begin := rand.IntN(size)
 	var err error
 	for try := range min(size, portAttempts) {
@@ -76,14 +94,29 @@ func (r *relays) open(network string, port uint16) (net.PacketConn, net.Addr, er
 	}
 	r.hairpin.add(port)
 	return &relay{
-		UDPConn: socket, port: port, allowed: r.allowed, hairpin: r.hairpin,
+		UDPConn: socket, port: port, source: r.source(), allowed: r.allowed, hairpin: r.hairpin, usage: r.usage,
 	}, net.UDPAddrFromAddrPort(netip.AddrPortFrom(r.ip, port)), nil
+}
+
+// source returns the address from which a new allocation sends, so that peers see the advertised one. If that belongs
+// to a NAT, the source is the address to which the NAT has passed the client's request.
+func (r *relays) source() source {
+	asked := r.listener.current.Load().answerFrom
+	switch {
+	case !r.local().IsUnspecified():
+		return source{}
+	case r.allowed.host.contains(r.ip):
+		return newSource(r.ip)
+	case asked.ip.Is4() == r.ip.Is4():
+		return asked
+	}
+	return source{}
 }
 
 // local returns the address that relay sockets bind to: the server's listen address, or the unspecified address if the
 // relayed address is of the other IP family.
 func (r *relays) local() netip.Addr {
-	switch bind := r.bind.Unmap(); {
+	switch bind := r.listener.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap(); {
 	case bind.Is4() == r.ip.Is4():
 		return bind
 	case r.ip.Is4():
@@ -97,7 +130,8 @@ var errOnlyUDP = errors.New("turn: only UDP is relayed")
 
 // AllocateListener refuses TCP allocations (RFC 6062). Data channels do not need them, and they would let clients open
 // connections to any host.
-func (r *relays) AllocateListener(turn.AllocateListenerConfig) (net.Listener, net.Addr, error) {
+func (r *relays) AllocateListener(c turn.AllocateListenerConfig) (net.Listener, net.Addr, error) {
+	r.refused(RefusedUnsupported, c.UserID)
 	return nil, nil, errOnlyUDP
 }
 
@@ -108,8 +142,10 @@ func (r *relays) AllocateConn(turn.AllocateConnConfig) (net.Conn, error) { retur
 type relay struct {
 	*net.UDPConn
 	port    uint16
+	source  source
 	allowed *destinations
 	hairpin *hairpin
+	usage   *usage
 	closing sync.Once
 }
 
@@ -124,10 +160,15 @@ func (r *relay) WriteTo(packet []byte, to net.Addr) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	if isAllocation || !r.allowed.packet(at.Addr()) {
+	if isAllocation {
+		r.usage.toPeers.Add(uint64(len(packet)))
 		return len(packet), nil
 	}
-	return r.WriteToUDPAddrPort(packet, at)
+	if !r.allowed.packet(at.Addr()) {
+		return len(packet), nil
+	}
+	r.usage.toPeers.Add(uint64(len(packet)))
+	return r.source.write(r.UDPConn, packet, at)
 }
 
 // ReadFrom reads a packet. For a packet from another allocation it returns that allocation's relayed address, which is
@@ -137,6 +178,7 @@ func (r *relay) ReadFrom(packet []byte) (int, net.Addr, error) {
 	if err != nil {
 		return n, nil, err
 	}
+	r.usage.fromPeers.Add(uint64(n))
 	return n, net.UDPAddrFromAddrPort(r.hairpin.source(from)), nil
 }
 

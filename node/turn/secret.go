@@ -14,8 +14,8 @@ import (
 )
 
 // secret issues and checks credentials as in the TURN REST API (draft-uberti-behave-turn-rest-00). The user name holds
-// the expiry time and the user, and the password is the HMAC of that name. The key is generated at each start and never
-// leaves the process.
+// the expiry time and the user, and the password is the HMAC of that name. The key never leaves the process. That of the
+// node's own server is generated at each start.
 type secret struct {
 	key   []byte
 	realm string
@@ -40,16 +40,25 @@ func (s secret) password(name string) string {
 	return base64.StdEncoding.EncodeToString(mac.Sum(nil))
 }
 
-// authenticate is a turn.AuthHandler. Expired credentials cannot create an allocation, but can keep an existing one
-// alive, because a peer connection has no way to replace its credentials.
-func (s secret) authenticate(r *turn.RequestAttributes) (user string, key []byte, ok bool) {
-	until, user, found := strings.Cut(r.Username, ":")
+// readName splits a user name into its expiry time and its user.
+func readName(name string) (expiry time.Time, user string, ok bool) {
+	until, user, found := strings.Cut(name, ":")
 	seconds, err := strconv.ParseInt(until, 10, 64)
-	if !found || err != nil || r.Realm != s.realm {
-		return "", nil, false
+	if !found || err != nil {
+		return time.Time{}, "", false
 	}
-	if r.Method == stun.MethodAllocate && !time.Now().Before(time.Unix(seconds, 0)) {
-		return "", nil, false
+	return time.Unix(seconds, 0), user, true
+}
+
+// authenticate returns the user and the key of a request, or why it is refused. Expired credentials cannot create an
+// allocation, but can keep an existing one alive, because a peer connection has no way to replace its credentials.
+func (s secret) authenticate(r *turn.RequestAttributes) (user string, key []byte, refusal Refusal) {
+	expiry, user, ok := readName(r.Username)
+	if !ok || r.Realm != s.realm {
+		return user, nil, RefusedCredentials
 	}
-	return user, turn.GenerateAuthKey(r.Username, r.Realm, s.password(r.Username)), true
+	if r.Method == stun.MethodAllocate && !time.Now().Before(expiry) {
+		return user, nil, RefusedExpired
+	}
+	return user, turn.GenerateAuthKey(r.Username, r.Realm, s.password(r.Username)), ""
 }

@@ -24,7 +24,7 @@ type Config struct {
 	Ports   PortRange  // ports of relayed addresses; zero: 49152-65535
 	Private bool       // also relay to private and loopback addresses: for tests and trusted networks
 	Limits  Limits
-	Logger  *slog.Logger // nil: none
+	Logger  *slog.Logger // for allocations and refusals; it must not block. nil: none
 	Users   Users        // nil: credentials are valid until they expire
 }
 
@@ -37,6 +37,8 @@ type Users interface {
 // PortRange is an inclusive range of ports.
 type PortRange struct{ First, Last uint16 }
 
+func (r PortRange) size() int { return int(r.Last) - int(r.First) + 1 }
+
 // Limits bounds the resources that clients can use. A field that is zero has its default.
 type Limits struct {
 	Lifetime   time.Duration // of credentials; default 24 h
@@ -46,15 +48,17 @@ type Limits struct {
 
 // Server is a running TURN server. Its methods are safe for concurrent use.
 type Server struct {
-	server  *turn.Server
-	addr    net.Addr
-	users   Users
-	secret  secret
-	urls    []string
-	ip      netip.Addr
-	private bool // ip belongs to a private network
-	limits  Limits
-	quota   *quota
+	server   *turn.Server
+	listener *listener
+	users    Users
+	secret   secret
+	urls     []string
+	ip       netip.Addr
+	private  bool // ip belongs to a private network
+	limits   Limits
+	ports    PortRange
+	quota    *quota
+	usage    *usage
 }
 
 // Start starts a server. It fails if the configuration is invalid, the address is in use, or this host has no address
@@ -76,24 +80,28 @@ func Start(c Config) (*Server, error) {
 		}
 	}
 	s := &Server{
-		addr:    socket.LocalAddr(),
-		users:   c.Users,
-		secret:  newSecret(c.Realm),
-		ip:      c.IP,
-		private: isPrivate(c.IP),
-		urls:    []string{"turn:" + netip.AddrPortFrom(c.IP, at.Port()).String() + "?transport=udp"},
-		limits:  c.Limits,
-		quota:   newQuota(c.Limits),
+		listener: newListener(socket.(*net.UDPConn)),
+		users:    c.Users,
+		secret:   newSecret(c.Realm),
+		ip:       c.IP,
+		private:  isPrivate(c.IP),
+		urls:     []string{"turn:" + netip.AddrPortFrom(c.IP, at.Port()).String() + "?transport=udp"},
+		limits:   c.Limits,
+		ports:    c.Ports,
+		quota:    newQuota(c.Limits),
+		usage:    newUsage(c.Logger),
 	}
 	allowed := newDestinations(c.IP, c.Private)
 	s.server, err = turn.NewServer(turn.ServerConfig{
 		Realm:        c.Realm,
 		AuthHandler:  s.authenticate,
-		QuotaHandler: s.quota.mayAllocate,
-		EventHandler: turn.EventHandler{OnAllocationCreated: s.quota.created, OnAllocationDeleted: s.quota.deleted},
+		QuotaHandler: s.mayAllocate,
+		EventHandler: turn.EventHandler{
+			OnAuth: s.authenticated, OnAllocationCreated: s.created, OnAllocationDeleted: s.deleted,
+		},
 		PacketConnConfigs: []turn.PacketConnConfig{{
-			PacketConn:            socket,
-			RelayAddressGenerator: newRelays(c.IP, at.Addr(), c.Ports, allowed),
+			PacketConn:            s.listener,
+			RelayAddressGenerator: newRelays(c.IP, s.listener, c.Ports, allowed, s.usage),
 			PermissionHandler:     allowed.permit,
 		}},
 		LoggerFactory: &logging.DefaultLoggerFactory{Writer: io.Discard, DefaultLogLevel: logging.LogLevelDisabled},
@@ -106,6 +114,7 @@ func Start(c Config) (*Server, error) {
 
 func (c *Config) fill() error {
 	c.Listen = cmp.Or(c.Listen, ":3478")
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.Ports == (PortRange{}) {
 		c.Ports = PortRange{49152, 65535}
 	}
@@ -119,7 +128,7 @@ func (c *Config) fill() error {
 	if c.IP.IsValid() && (c.IP.IsUnspecified() || c.IP.IsMulticast()) {
 		return fmt.Errorf("turn: clients cannot reach the address %s", c.IP)
 	}
-	c.Limits.Lifetime = cmp.Or(c.Limits.Lifetime, 24*time.Hour)
+	c.Limits.Lifetime = cmp.Or(c.Limits.Lifetime, defaultLifetime)
 	c.Limits.PerUser = cmp.Or(c.Limits.PerUser, 128)
 	c.Limits.PerAddress = cmp.Or(c.Limits.PerAddress, 512)
 	if c.Limits.Lifetime < 0 || c.Limits.PerUser < 0 || c.Limits.PerAddress < 0 {
@@ -128,18 +137,13 @@ func (c *Config) fill() error {
 	return nil
 }
 
-func (s *Server) authenticate(r *turn.RequestAttributes) (user string, key []byte, ok bool) {
-	user, key, ok = s.secret.authenticate(r)
-	return user, key, ok && (s.users == nil || s.users.Active(user))
-}
-
 // Addr is the UDP address that the server listens on. It answers STUN there too.
-func (s *Server) Addr() net.Addr { return s.addr }
+func (s *Server) Addr() net.Addr { return s.listener.LocalAddr() }
 
 // STUNPort returns the port at which all of this host's addresses answer STUN, or 0 if the server listens on only one
 // address.
 func (s *Server) STUNPort() int {
-	if at := s.addr.(*net.UDPAddr); at.IP.IsUnspecified() {
+	if at := s.Addr().(*net.UDPAddr); at.IP.IsUnspecified() {
 		return at.Port
 	}
 	return 0

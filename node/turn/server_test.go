@@ -138,7 +138,7 @@ func TestCredentialsThatRunOutKeepWhatTheyMade(t *testing.T) {
 	}
 	// The same key, later: as if a day had gone by.
 	late, password := s.secret.issue("a", -time.Second)
-	if user, _, ok := s.secret.authenticate(&turn.RequestAttributes{Username: late, Realm: "a.example", Method: stun.MethodRefresh}); !ok || user != "a" {
+	if user, _, ok := s.authenticate(&turn.RequestAttributes{Username: late, Realm: "a.example", Method: stun.MethodRefresh}); !ok || user != "a" {
 		t.Errorf("a refresh with credentials %s, %s is refused", late, password)
 	}
 	peer := mustAllocate(t, s, "b")
