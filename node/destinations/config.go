@@ -33,6 +33,8 @@ type Config struct {
 	Events     Events               `yaml:"events" empty:"refuse-all"`
 	API        bool                 `yaml:"api"` // serve the HTTP API
 
+	TURNServers []TURNServer `yaml:"turnServers"`
+
 	file configfile.Report // empty unless read from a file
 }
 
