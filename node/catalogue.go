@@ -17,9 +17,31 @@ import (
 const cataloguePath = "/.well-known/protocolstub/"
 
 // A catalogue tells clients how to reach this node: its URL and its ICE servers.
-type catalogue struct{ config *Config }
+type catalogue struct {
+	config   *Config
+	external *atomic.Pointer[[]Issuer]
+}
 
-func newCatalogue(c *Config) catalogue { return catalogue{c} }
+func newCatalogue(c *Config) catalogue {
+	external := new(atomic.Pointer[[]Issuer])
+	external.Store(new([]Issuer))
+	return catalogue{c, external}
+}
+
+// SetExternalIssuers sets the issuers for further ICE servers, beside Config.Issuer. Connected clients get the new
+// servers within Limits.PingEvery.
+func (n *Node) SetExternalIssuers(issuers []Issuer) {
+	issuers = slices.Clone(issuers)
+	n.catalogue.external.Store(&issuers)
+}
+
+// issuers returns all issuers, in the order of their servers.
+func (c catalogue) issuers() (all []Issuer) {
+	if c.config.Issuer != nil {
+		all = append(all, c.config.Issuer)
+	}
+	return append(all, *c.external.Load()...)
+}
 
 // A stubDescriptor describes how to reach this node, in the format of reTHINK's catalogue.
 type stubDescriptor struct {
@@ -75,7 +97,8 @@ func (c catalogue) socketURL(r *http.Request) string {
 	return "ws://" + r.Host + "/ws"
 }
 
-// ICEServer is one entry of RTCConfiguration.iceServers.
+// ICEServer is one entry of RTCConfiguration.iceServers. Clients get all of its fields, so Credential is a password that
+// they may know, and never a TURN server's shared secret. An [Issuer] keeps such a secret.
 type ICEServer struct {
 	URLs       []string `json:"urls"`
 	Username   string   `json:"username,omitempty"`
@@ -100,8 +123,8 @@ const (
 	userUnsigned  = "unsigned"  // all runtimes whose ID is not a key fingerprint
 )
 
-// iceServers returns a user's ICE servers as JSON, and the lifetime of their credentials, which is 0 if they do not
-// expire. If the node requires a login, readers of the catalogue get no credentials.
+// iceServers returns a user's ICE servers as JSON, and the shortest lifetime of their credentials, which is 0 if none
+// expires. If the node requires a login, readers of the catalogue get no credentials.
 func (c catalogue) iceServers(user, stun string) (list []byte, lifetime time.Duration) {
 	servers := append([]ICEServer{}, c.config.ICEServers...)
 	if stun != "" && c.config.STUNPort != 0 {
@@ -109,10 +132,14 @@ func (c catalogue) iceServers(user, stun string) (list []byte, lifetime time.Dur
 	}
 	if user == userCatalogue && !c.config.Auth.AllowsAnonymous() {
 		servers = slices.DeleteFunc(servers, func(s ICEServer) bool { return s.Username != "" || s.Credential != "" })
-	} else if c.config.Issuer != nil {
-		var issued ICEServer
-		issued, lifetime = c.config.Issuer.Issue(user)
-		servers = append(servers, issued)
+	} else {
+		for _, issuer := range c.issuers() {
+			issued, valid := issuer.Issue(user)
+			servers = append(servers, issued)
+			if lifetime == 0 || valid > 0 && valid < lifetime {
+				lifetime = valid
+			}
+		}
 	}
 	if stun != "" && c.config.STUNPort == 0 { // the issuer's STUN server goes last, so the TURN entry keeps its index
 		servers = append(servers, ICEServer{URLs: []string{stun}})
@@ -139,10 +166,11 @@ func (c catalogue) stunURL(r *http.Request) string {
 
 // settings sends one client its ICE servers and limits, at the open and whenever they change.
 type settings struct {
-	client   *client
-	stun     string // URL of the node's STUN server for this client, or empty
-	told     atomic.Pointer[issuedICE]
-	toldBulk atomic.Int64 // limits.bulkRelay as last sent to the client
+	client       *client
+	stun         string // URL of the node's STUN server for this client, or empty
+	told         atomic.Pointer[issuedICE]
+	toldExternal atomic.Pointer[[]Issuer] // the external issuers when the servers were last sent
+	toldBulk     atomic.Int64             // limits.bulkRelay as last sent to the client
 }
 
 func newSettings(c *client, stun string) settings { return settings{client: c, stun: stun} }
@@ -153,7 +181,9 @@ func (st *settings) appendICE(b []byte, runtime address.Address) []byte {
 	if address.IsRuntimeID(runtime.ID()) {
 		user = runtime.ID()
 	}
+	st.toldExternal.Store(st.client.node.catalogue.external.Load()) // first, so that a change in between is sent later
 	list, lifetime := st.client.node.catalogue.iceServers(user, st.stun)
+	st.told.Store(nil)
 	b = append(append(b, `,"iceServers":`...), list...)
 	if lifetime > 0 {
 		b = strconv.AppendInt(append(b, `,"iceExpires":`...), int64(lifetime/time.Second), 10)
@@ -162,19 +192,29 @@ func (st *settings) appendICE(b []byte, runtime address.Address) []byte {
 	return b
 }
 
-// renew sends an open client new ICE credentials after half of their lifetime, and limits.bulkRelay if it has changed.
+// renew sends an open client new ICE servers when they are due, and limits.bulkRelay if it has changed.
 func (st *settings) renew() {
 	c := st.client
 	s := c.session.Load()
 	if s == nil || !c.usesFrames {
 		return
 	}
-	if told := st.told.Load(); told != nil && c.node.config.Clock.Now().Sub(told.at) >= told.lifetime/2 {
+	if st.iceIsDue() {
 		c.update(st.appendICE([]byte(`{"code":200`), s.route.url))
 	}
 	if st.bulkRelay() != st.toldBulk.Load() {
 		c.update(st.appendLimits([]byte(`{"code":200`)))
 	}
+}
+
+// iceIsDue reports whether the issuers have changed, or half of the lifetime of the client's credentials has passed.
+func (st *settings) iceIsDue() bool {
+	n := st.client.node
+	if external := st.toldExternal.Load(); external != nil && external != n.catalogue.external.Load() {
+		return true
+	}
+	told := st.told.Load()
+	return told != nil && n.config.Clock.Now().Sub(told.at) >= told.lifetime/2
 }
 
 // bulkRelay returns the client's limits.bulkRelay, capped at JavaScript's largest safe integer.

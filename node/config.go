@@ -27,7 +27,7 @@ const DefaultPolicy = "default-src 'self'; script-src 'self' 'wasm-unsafe-eval';
 // Config configures a Node. Only Domain is required.
 type Config struct {
 	Domain        string      // the domain served, as in addresses: "example.org", "localhost:8080"
-	ICEServers    []ICEServer // for direct connections; sent to each runtime on open, and listed in the catalogue
+	ICEServers    []ICEServer // sent to each runtime on open and listed in the catalogue, with their passwords
 	Issuer        Issuer      // adds an ICE server with time-limited credentials; nil: none
 	Web           fs.FS       // static files of the web page; nil: no page
 	Policy        string      // Content-Security-Policy of the page; empty: DefaultPolicy

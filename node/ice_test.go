@@ -107,3 +107,23 @@ func TestATURNServerIsNamedForSTUNToo(t *testing.T) {
 		t.Errorf("ICE servers: %s", servers)
 	}
 }
+
+func TestClientsGetNewExternalIssuersAndTheirRenewals(t *testing.T) {
+	w := newWorld(t, func(c *Config) {
+		c.Limits.PingEvery = time.Millisecond
+		c.Limits.PingLimit = timeouts.Short
+	})
+	u := w.enter()
+	w.node.SetExternalIssuers([]Issuer{&issuer{lifetime: time.Hour}})
+	if name := turnUser(t, u.next()["body"].(fields)); name[:2] != "1:" {
+		t.Errorf("the first credentials are for %s", name)
+	}
+	w.clock.pass(time.Hour / 2)
+	if name := turnUser(t, u.next()["body"].(fields)); name[:2] != "2:" {
+		t.Errorf("the renewal is for %s", name)
+	}
+	w.node.SetExternalIssuers([]Issuer{&issuer{lifetime: time.Hour}, &issuer{lifetime: time.Minute}})
+	if body := u.next()["body"].(fields); body["iceExpires"] != 60.0 || len(body["iceServers"].([]any)) != 3 {
+		t.Errorf("with two issuers: %v", body)
+	}
+}

@@ -16,7 +16,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyroute/hyroute/internal/logbuffer"
-	"github.com/hyroute/hyroute/node"
 	"github.com/hyroute/hyroute/node/server"
 	"github.com/hyroute/hyroute/web"
 )
@@ -32,7 +31,8 @@ type serveOptions struct {
 	server.Config
 	turn                     turnOptions
 	storage                  storageOptions
-	ice, proxies             []string
+	ice                      iceOptions
+	proxies                  []string
 	web, logFormat, logLevel string
 	noWeb, verbose, check    bool
 	console                  bool
@@ -64,7 +64,7 @@ func (o *serveOptions) flags(c *cobra.Command) {
 		"`hosts` whose pages may connect, such as *.example.org or localhost:5173 (default: all)")
 	f.StringVar(&o.STUN, "stun", "", "answer STUN on this UDP `address`, so that clients behind NAT can connect directly")
 	f.Lookup("stun").NoOptDefVal = turnPort
-	f.StringArrayVar(&o.ice, "ice", nil, "external `server`: stun:host:port or turn:host:port,user,secret; repeatable")
+	o.ice.flags(f)
 	o.turn.flags(c)
 	o.storage.flags(f)
 	f.StringVar(&o.web, "web", "", "serve static files from this `folder` (default: the built-in page, or "+builtPage+")")
@@ -82,7 +82,7 @@ func (o *serveOptions) config(log io.Writer) (server.Config, error) {
 	var err error
 	o.storage.apply(&o.Config)
 	o.TURN, err = o.turn.config()
-	if err = cmp.Or(err, o.checkValues(), o.readICE(), o.readProxies(), o.openLog(log)); err != nil {
+	if err = cmp.Or(err, o.checkValues(), o.ice.apply(&o.Config), o.readProxies(), o.openLog(log)); err != nil {
 		return server.Config{}, usageError{err}
 	}
 	if o.console {
@@ -120,24 +120,6 @@ func (o *serveOptions) checkValues() error {
 	u, err := url.Parse(o.PublicURL)
 	if o.PublicURL != "" && (err != nil || u.Scheme != "ws" && u.Scheme != "wss" || u.Host == "") {
 		return fmt.Errorf("--public-url %s: expected ws://host/ws or wss://host/ws", o.PublicURL)
-	}
-	return nil
-}
-
-func (o *serveOptions) readICE() error {
-	for _, text := range o.ice {
-		parts := strings.Split(text, ",")
-		kind, _, _ := strings.Cut(parts[0], ":")
-		switch {
-		case (kind == "stun" || kind == "stuns") && len(parts) == 1:
-			o.ICEServers = append(o.ICEServers, node.ICEServer{URLs: parts})
-		case (kind == "turn" || kind == "turns") && len(parts) == 3:
-			o.ICEServers = append(o.ICEServers, node.ICEServer{
-				URLs: parts[:1], Username: parts[1], Credential: parts[2],
-			})
-		default:
-			return fmt.Errorf("--ice %s: expected stun:host:port or turn:host:port,user,secret", parts[0])
-		}
 	}
 	return nil
 }

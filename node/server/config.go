@@ -45,7 +45,7 @@ type Config struct {
 	TLS        destinations.TLS     // overrides the configuration's tls section
 
 	TURN           *turn.Config     // nil: no TURN server. Realm defaults to Domain
-	ICEServers     []node.ICEServer // external STUN and TURN servers
+	ICEServers     []node.ICEServer // external STUN and TURN servers; clients get their passwords
 	PublicURL      string           // the WebSocket URL that clients use, if the node is behind a proxy
 	Origins        []string         // hosts whose pages may connect; empty: all
 	TrustedProxies []netip.Prefix   // proxies whose X-Forwarded-For header gives the client's address
@@ -60,6 +60,10 @@ type Config struct {
 	QueueMetrics   string           // pattern of the queues and topics that get metrics of their own; empty: none
 	Acceptors      []Acceptor       // additional protocols
 	Logger         *slog.Logger     // nil: no log. The node does not wait for it (docs/monitoring.md)
+
+	// TURNServers are external TURN servers that share a secret with the node, beside those of the configuration.
+	// Clients get credentials that expire, and never the secret.
+	TURNServers []destinations.TURNServer
 
 	// ManageMemory is for a node that has its process to itself. It tunes the garbage collector to limits.memory, and
 	// refuses new clients when the process nears the memory of its container or computer (docs/node-limits.md).
@@ -134,7 +138,7 @@ func Check(c Config) (warnings []string, err error) {
 }
 
 func (c *Config) warnings(s *settings) (all []string) {
-	all = slices.Concat(c.fileWarnings(s), c.flagMistakes())
+	all = slices.Concat(c.fileWarnings(s), c.flagMistakes(), c.publicPasswordWarnings(s))
 	listeners := []string{c.Listen, c.STOMP, c.MQTT, c.AMQP}
 	for _, a := range c.Acceptors {
 		listeners = append(listeners, a.Listen)
@@ -163,7 +167,7 @@ func (c *Config) warnings(s *settings) (all []string) {
 	if c.Pprof && beyondLoopback(c.Metrics) {
 		all = append(all, "with --pprof, anyone who can reach the metrics listener can profile the node and slow it down")
 	}
-	if c.STUN == "" && c.TURN == nil && len(c.ICEServers) == 0 {
+	if c.STUN == "" && c.TURN == nil && len(c.ICEServers) == 0 && len(s.turn.servers) == 0 {
 		all = append(all, "no STUN server is set, so clients on different networks stay on the relay; add --stun or --ice")
 	}
 	return all
@@ -178,6 +182,7 @@ func (c *Config) fileWarnings(s *settings) (all []string) {
 			all = append(all, cmp.Or(c.ConfigFile, "settings")+": "+warning)
 		}
 	}
+	all = append(all, s.turn.warnings...)
 	all = append(all, c.pemWarnings(s)...)
 	if s.Limits.Disk != 0 && c.DataDir == "" && c.NATS == nil {
 		all = append(all, cmp.Or(c.ConfigFile, "settings")+": limits.disk has no effect without --data or --nats")

@@ -28,12 +28,13 @@ func (e *ListenError) Unwrap() error { return e.Err }
 // listeners holds the listening sockets of a node. All are bound before any client is served, so a node starts either
 // completely or not at all.
 type listeners struct {
-	network   *memnet.Network // nil, except in tests
-	memory    *memoryGuard    // may be nil
-	addresses map[string]net.Addr
-	tcp       map[string]net.Listener
-	stun      net.PacketConn // nil if STUN is off, or if the TURN server answers STUN requests
-	turn      *turn.Server
+	network    *memnet.Network // nil, except in tests
+	memory     *memoryGuard    // may be nil
+	addresses  map[string]net.Addr
+	tcp        map[string]net.Listener
+	stun       net.PacketConn // nil if STUN is off, or if the TURN server answers STUN requests
+	stunServer turn.STUN      // serves stun
+	turn       *turn.Server
 }
 
 func (l *listeners) openTCP(acceptors []Acceptor, secure *tls.Config) error {
@@ -70,6 +71,7 @@ func (l *listeners) openUDP(c *Config, a *auth.Authenticator) (err error) {
 	if c.TURN != nil {
 		config := *c.TURN
 		config.Realm = cmp.Or(config.Realm, c.Domain)
+		config.Logger = cmp.Or(config.Logger, c.Logger)
 		config.Users = cmp.Or[turn.Users](config.Users, turnUsers{a, c.Domain})
 		if l.turn, err = turn.Start(config); err != nil {
 			return &ListenError{TURN, config.Listen, err}

@@ -54,6 +54,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	counter("log_lines_dropped_total", "Log lines lost because their reader stalled or had gone.", lostLines)
 
 	c.collectCertificates(out)
+	c.server.listeners.collectTURN(out)
 
 	var b broker.Stats
 	var stored journal.Stats

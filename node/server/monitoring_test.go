@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyroute/hyroute/internal/testbed/ports"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
+	"github.com/hyroute/hyroute/node/turn"
 )
 
 const monitoring = "../../deploy/monitoring/"
@@ -113,6 +114,7 @@ func TestAlertsAndDashboardUseRealMetrics(t *testing.T) {
 	}
 	nodes[0].enqueue("a") // connections have no series before the first
 	known := start(t, "", func(c *Config) { c.TLS = newCertificateFiles(t, firstLeaf).TLS }).labelsByMetric()
+	maps.Copy(known, start(t, "", func(c *Config) { c.TURN = &turn.Config{Listen: anyPort} }).labelsByMetric())
 	maps.Copy(known, nodes[0].labelsByMetric())
 
 	for file, queries := range map[string][]query{"alerts.yaml": alertQueries(t), "dashboard.json": dashboardQueries(t)} {

@@ -169,7 +169,10 @@ func (s *Server) Reload() error {
 	if next.certificate != nil {
 		next.certificate.takeOver(s.settings.Load().certificate)
 	}
-	s.settings.Store(next)
+	previous := s.settings.Swap(next)
+	if !next.turn.equal(&previous.turn) {
+		s.node.SetExternalIssuers(next.turn.issuers())
+	}
 	for _, warning := range s.config.fileWarnings(next) {
 		s.config.Logger.Warn(warning)
 	}

@@ -25,6 +25,7 @@ type settings struct {
 	destinations.Config
 	rules       *auth.Rules
 	webhooks    []*webhook.Config
+	turn        externalTURN
 	certificate *certificate // nil: no TLS
 }
 
@@ -44,6 +45,9 @@ func loadSettings(c *Config) (*settings, error) {
 	if _, err := os.Stat(s.Node.Key); s.Node.Key != "" && c.clustered() && err != nil {
 		return nil, s.locate(c.ConfigFile,
 			fmt.Errorf("node.key: copy one key file to all nodes of the cluster, or leave this setting out: %w", err))
+	}
+	if err := s.loadTURNServers(c); err != nil {
+		return nil, err
 	}
 	trial, err := node.New(c.node(s.rules.Limits()))
 	if err != nil {
@@ -73,6 +77,9 @@ func (s *settings) read(file string) error {
 	}
 	for i := range s.Webhooks {
 		paths = append(paths, &s.Webhooks[i].SecretFile)
+	}
+	for i := range s.TURNServers {
+		paths = append(paths, &s.TURNServers[i].SecretFile)
 	}
 	for _, path := range paths {
 		if *path != "" && !filepath.IsAbs(*path) && !strings.Contains(*path, "://") {

@@ -23,7 +23,6 @@ import (
 	"github.com/hyroute/hyroute/node/internal/feed"
 	"github.com/hyroute/hyroute/node/internal/workers"
 	"github.com/hyroute/hyroute/node/native"
-	"github.com/hyroute/hyroute/node/turn"
 )
 
 const (
@@ -103,6 +102,7 @@ func (s *Server) start(ctx context.Context, settings *settings) error {
 	if err := s.startNode(ctx, config); err != nil {
 		return err
 	}
+	s.node.SetExternalIssuers(settings.turn.issuers())
 	s.serveHTTP(s.pipe, s.node, config.Limits.Clients, awaiting(s.services.Auth, HTTP))
 	if err := s.services.rooms.start(ctx, s); err != nil {
 		return err
@@ -327,7 +327,7 @@ func (s *Server) acceptClients(ctx context.Context, gate *startupGate, limit int
 		}
 	}
 	if socket := s.listeners.stun; socket != nil {
-		s.group.Go(func() { turn.ServeSTUN(socket) })
+		s.group.Go(func() { s.listeners.stunServer.Serve(socket) })
 	}
 }
 
