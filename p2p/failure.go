@@ -44,14 +44,17 @@ func (e *evidence) diagnose() *Failure {
 		return failure("no-stun", true, "no STUN server is set, so only one network is reached; try --stun on the node")
 	case e.local.otherFamily(e.remote), local.otherFamily(remote):
 		return failure("address-family", false, "one side has only IPv4 and the other only IPv6")
+	case len(local) == 0 && len(remote) == 0:
+		return failure("udp-blocked", false,
+			"neither side got an answer from a STUN or TURN server, so suspect the server; run hyroute check-turn")
 	case len(local) == 0:
 		return failure("udp-blocked", false,
-			"no STUN or TURN server answered; this network blocks UDP, or the server's port is closed")
+			"the peer found its public address, but no server answered here; this network may block UDP")
 	case len(remote) == 0:
 		return failure("udp-blocked", false,
 			"the peer found no public address; its network blocks UDP, or it has no STUN server")
 	case hasTURN && len(local.ofKind("relay")) == 0:
-		return failure("turn-failed", false, "the TURN server gave no address; check --turn-ip, credentials and quota")
+		return failure("turn-failed", false, "the TURN server gave no address; hyroute check-turn tells why")
 	case hasTURN || len(remote.ofKind("relay")) > 0:
 		return failure("turn-failed", false,
 			"no packet passed through TURN; check --turn-ip, and that the --turn-ports are open")

@@ -56,7 +56,10 @@ export function diagnose(
     return failure("address-family", false, "one side has only IPv4 and the other only IPv6");
   }
   if (local.length === 0) {
-    const text = "no STUN or TURN server answered; this network blocks UDP, or the server's port is closed";
+    const text =
+      remote.length === 0
+        ? "neither side got an answer from a STUN or TURN server, so suspect the server; run hyroute check-turn"
+        : "the peer found its public address, but no server answered here; this network may block UDP";
     return failure("udp-blocked", false, text);
   }
   if (remote.length === 0) {
@@ -64,7 +67,7 @@ export function diagnose(
     return failure("udp-blocked", false, text);
   }
   if (hasTurn && !local.some(isRelayed)) {
-    return failure("turn-failed", false, "the TURN server gave no address; check --turn-ip, credentials and quota");
+    return failure("turn-failed", false, "the TURN server gave no address; hyroute check-turn tells why");
   }
   if (hasTurn || remote.some(isRelayed)) {
     const text = "no packet passed through TURN; check --turn-ip, and that the --turn-ports are open";
