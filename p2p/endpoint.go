@@ -89,6 +89,8 @@ type Endpoint struct {
 	waiting  waitingRoom
 	lastID   uint64
 	closed   bool
+
+	previousServers []webrtc.ICEServer // those that servers has replaced
 }
 
 // attemptOf identifies a connection attempt. Each runtime numbers its own attempts, so the key includes the peer.
@@ -108,17 +110,19 @@ func New(o Options) (*Endpoint, error) {
 	if o.ConnectionsPerPeer == 0 {
 		o.ConnectionsPerPeer = MaxConnectionsPerPeer
 	}
-	return &Endpoint{
+	e := &Endpoint{
 		options:       o,
 		closeTimeouts: defaultCloseTimeouts,
 		beforeClose:   func() {},
-		api:           newAPI(settingsFor(o)),
 		stubs:         map[attemptOf]*Stub{},
 		failures:      map[address.Address]*Failure{},
-	}, nil
+	}
+	e.api = newAPI(e.settings())
+	return e, nil
 }
 
-func settingsFor(o Options) webrtc.SettingEngine {
+func (e *Endpoint) settings() webrtc.SettingEngine {
+	o := e.options
 	var s webrtc.SettingEngine
 	s.DetachDataChannels()
 	s.DisableActiveTCP(true) // a peer must not be able to make this runtime open TCP connections
@@ -130,16 +134,17 @@ func settingsFor(o Options) webrtc.SettingEngine {
 	s.SetICEMaxBindingRequests(maxChecks)
 	s.SetICEMulticastDNSMode(ice.MulticastDNSModeQueryOnly)
 	s.LoggerFactory = &logging.DefaultLoggerFactory{Writer: io.Discard, DefaultLogLevel: logging.LogLevelDisabled}
-	s.SetNet(newSystemNet())
+	var network transport.Net = newSystemNet()
 	if o.Loopback {
 		s.SetIncludeLoopbackCandidate(true)
 		s.SetIPFilter(func(ip net.IP) bool { return ip.IsLoopback() })
 		s.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled)
 	}
 	if o.Net != nil {
-		s.SetNet(o.Net)
+		network = o.Net
 		s.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled) // multicast DNS would bypass Net
 	}
+	s.SetNet(releasingNet{network, e.passwords})
 	return s
 }
 
@@ -159,6 +164,7 @@ func (e *Endpoint) SetICEServers(list []stubs.ICEServer) {
 		servers = append(servers, webrtc.ICEServer{URLs: s.URLs, Username: s.Username, Credential: s.Credential})
 	}
 	e.mu.Lock()
+	e.previousServers = e.servers
 	e.servers = servers
 	if e.awaited != nil {
 		close(e.awaited)

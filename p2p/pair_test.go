@@ -58,7 +58,7 @@ func newSide(t *testing.T, change func(*Options)) *side {
 // ended, pion waits 200 ms with a mutex held. If one of its goroutines still needs that mutex, the clock never advances.
 // So only the stub closes a connection, and only after all other goroutines have come to rest.
 func prepareForVirtualTime(e *Endpoint) {
-	settings := settingsFor(e.options)
+	settings := e.settings()
 	settings.DisableCloseByDTLS(true)
 	e.api = newAPI(settings)
 	e.beforeClose = func() { time.Sleep(time.Nanosecond) }
