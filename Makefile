@@ -211,7 +211,7 @@ test-all: test ## run those and all integration tests
 # The end-to-end cases need the processors at once but seldom, so only work without time limits runs beside them.
 # The parts with -j1 each fill two cores, so overlapping them would only make their tests time out.
 test-rest: export TIER = integration
-test-rest: needs-clients needs-filesystems needs-monitoring test-tools workerd bin/image/index.json
+test-rest: needs-clients needs-filesystems needs-monitoring needs-turn test-tools workerd bin/image/index.json
 	@status=0; \
 	$(MAKE) -k -j2 timed-e2e idle-integration-sequential idle-test-32bit || status=1; \
 	$(MAKE) -k -j2 MODE=durable $(addprefix timed-,package interop edge scenarios monitoring) || status=1; \
@@ -221,7 +221,7 @@ bin/logs/unit-%.json: bin/gotest $(go_sources) $(wildcard *.go) $(call sources,e
 	@$(MAKE) unit-$* TIER=unit
 
 # Each runs the tests that its unit-… target has skipped.
-integration-concurrent: bin/logs/unit-concurrent.json test-tools needs-filesystems
+integration-concurrent: bin/logs/unit-concurrent.json test-tools needs-filesystems needs-turn
 	bin/gotest -log bin/logs/$@.json -skipped-in $< -- -timeout 20m
 
 integration-sequential: bin/logs/unit-sequential.json

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyroute/hyroute/host/machine"
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/icecheck"
 	"github.com/hyroute/hyroute/p2p"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/engine"
@@ -90,7 +91,8 @@ type Options struct {
 	// open, if set, creates the core. Tests use it to supply their own.
 	open func(engine.Config) (machine.Machine, []engine.Effect, error)
 
-	inNode bool // the runtime is part of a node
+	inNode     bool                    // the runtime is part of a node
+	receiveICE func([]icecheck.Server) // gets the ICE servers that the node names; may be nil
 }
 
 // newCore starts a new core, and returns it with its initial effects.

@@ -18,6 +18,7 @@ import (
 	"github.com/hyroute/hyroute/host/internal/streams"
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/firstdial"
+	"github.com/hyroute/hyroute/internal/icecheck"
 	"github.com/hyroute/hyroute/internal/serving"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/engine"
@@ -84,6 +85,7 @@ func Connect(ctx context.Context, nodeURL string, o Options) (*Runtime, error) {
 		core := &serverCore{hooks: hooks}
 		o.open = core.open
 	}
+	o.receiveICE = icecheck.Receiver(ctx)
 	givenDomain := o.Domain
 	storage, previous, err := o.openStore()
 	if err != nil {

@@ -2,6 +2,7 @@ package host
 
 import (
 	"github.com/hyroute/hyroute/host/internal/layer"
+	"github.com/hyroute/hyroute/internal/icecheck"
 	"github.com/hyroute/hyroute/p2p"
 	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/stubs"
@@ -177,7 +178,21 @@ func (t *transports) useICEServers(stub uint64, servers []ICEServer) {
 	if t.nodes[stub].domain == t.loop.runtime.domain && t.loop.runtime.options.ICEServers == nil {
 		t.p2p.SetICEServers(servers)
 		t.hasICE = len(servers) > 0
+		t.reportICEServers(servers)
 	}
+}
+
+// reportICEServers passes the servers to the command that checks them.
+func (t *transports) reportICEServers(servers []ICEServer) {
+	receive := t.loop.runtime.options.receiveICE
+	if receive == nil {
+		return
+	}
+	var list []icecheck.Server
+	for _, server := range servers {
+		list = append(list, icecheck.Server(server))
+	}
+	receive(list)
 }
 
 // changed handles a status change of a node or peer stub, and reports the change to the application and the core.

@@ -61,6 +61,7 @@ func run(ctx context.Context, args []string, in io.Reader, out, problems io.Writ
 	root.SetVersionTemplate("hyroute {{.Version}}\n")
 	root.CompletionOptions.HiddenDefaultCmd = true
 	root.AddCommand(serveCommand(), listenCommand(), sendCommand(), explainCommand(), replayCommand(), addressCommand(),
+		checkTURNCommand(),
 		queuesCommand(), subscriptionsCommand(), deadLettersCommand(), roomsCommand(), exportCommand(), importCommand(),
 		tailCommand(), publishCommand(), connectionsCommand(),
 		tokenCommand(), escapeCommand(), passcodeCommand(), versionCommand())
