@@ -335,3 +335,19 @@ tests:
             exp_annotations:
               summary: The nats certificate of b has expired
               description: New connections fail. Renew it, or remove an expired intermediate from its chain.
+
+  - name: a TURN server runs out of ports, while it refuses wrong credentials all the time
+    interval: 1m
+    input_series:
+      - {series: 'hyroute_turn_refusals_total{job="hyroute", instance="a", reason="ports"}', values: 0x5 3x20}
+      - {series: 'hyroute_turn_refusals_total{job="hyroute", instance="a", reason="credentials"}', values: 0+1x25}
+    alert_rule_test:
+      - {alertname: HyrouteTURNFull, eval_time: 5m}
+      - alertname: HyrouteTURNFull
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: hyroute, instance: a, reason: ports}
+            exp_annotations:
+              summary: The TURN server of a has run out of ports
+              description: Clients that need TURN stay on the relay. Widen --turn-ports, or raise the open-file limit.
+      - {alertname: HyrouteTURNFull, eval_time: 20m}

@@ -38,6 +38,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses new clients at its {{ $labels.limit }}"
           description: Raise that limit, or add nodes. See "A full node" in docs/node-limits.md.
+      - alert: HyrouteTURNFull
+        expr: increase(hyroute_turn_refusals_total{reason=~"ports|open-files"}[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The TURN server of {{ $labels.instance }} has run out of {{ $labels.reason }}"
+          description: Clients that need TURN stay on the relay. Widen --turn-ports, or raise the open-file limit.
       - alert: HyrouteMemberUnreachable
         expr: hyroute_cluster_unreachable_members > 0
         for: 2m
