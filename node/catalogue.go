@@ -97,8 +97,8 @@ func (c catalogue) socketURL(r *http.Request) string {
 	return "ws://" + r.Host + "/ws"
 }
 
-// ICEServer is one entry of RTCConfiguration.iceServers. Clients get all of its fields, so Credential is a password that
-// they may know, and never a TURN server's shared secret. An [Issuer] keeps such a secret.
+// ICEServer is one entry of RTCConfiguration.iceServers. Clients get all of its fields, so Credential is a password
+// that they may know, and never a TURN server's shared secret. An [Issuer] keeps such a secret.
 type ICEServer struct {
 	URLs       []string `json:"urls"`
 	Username   string   `json:"username,omitempty"`

@@ -25,8 +25,9 @@ func TestClosingAtAnyMomentOfSetUpLeavesNoAllocation(t *testing.T) {
 			testbed.Check(t, router.Start())
 
 			a.endpoint.Dial(b.runtime, 1, func(stubs.Event) {})
-			time.Sleep(after)
+			synctest.Wait()
 			a.endpoint.SetICEServers(nil) // a renewal must not hide the credentials of the allocation
+			time.Sleep(after)
 			closedWithAllocation += server.AllocationCount()
 			a.endpoint.Close()
 			time.Sleep(time.Second)

@@ -107,7 +107,8 @@ func turnVerdict(results [][]icecheck.Result) error {
 		problems = append(problems, fmt.Errorf("%d of %d STUN and TURN URLs failed", failed, len(results)))
 	}
 	if !hasTURN {
-		problems = append(problems, errors.New("the node names no TURN server; start it with --turn, or with --ice turn:host:port"))
+		const text = "the node names no TURN server; start it with --turn, or name an external one with --ice"
+		problems = append(problems, errors.New(text))
 	}
 	return errors.Join(problems...)
 }

@@ -47,7 +47,8 @@ func TestCoturnWithASharedSecret(t *testing.T) {
 		t.Setenv("HYROUTE_ICE_SECRET", secret)
 		node, _ := serve(t, "--no-web", "--ice", url, "--ice", url+"?transport=tcp")
 		results := checkTURNResults(t, node)
-		if len(results) != 2 || results[0].Path != icecheck.ThroughPort || results[1].Path != icecheck.BetweenAllocations {
+		if len(results) != 2 || results[0].Path != icecheck.ThroughPort ||
+			results[1].Path != icecheck.BetweenAllocations {
 			t.Errorf("got %+v", results)
 		}
 	})
@@ -85,7 +86,8 @@ func TestCoturnWithASharedSecret(t *testing.T) {
 		for lifetime, works := range map[time.Duration]bool{time.Hour: true, -time.Minute: false} {
 			issued, _ := turn.NewExternal([]string{url}, secret, lifetime).Issue("ann")
 			result := icecheck.Check(t.Context(), []icecheck.Server{icecheck.Server(issued)}, timeouts.Short)[0][0]
-			if result.OK != works || !works && !strings.Contains(result.Failure.Text, "refused the credentials, which expired") {
+			const refusal = "refused the credentials, which expired"
+			if result.OK != works || !works && !strings.Contains(result.Failure.Text, refusal) {
 				t.Errorf("with a lifetime of %v: %+v, %+v", lifetime, result, result.Failure)
 			}
 		}

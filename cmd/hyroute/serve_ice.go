@@ -38,7 +38,9 @@ func (o *iceOptions) apply(c *server.Config) error {
 		case (kind == "stun" || kind == "stuns") && len(parts) == 1:
 			c.ICEServers = append(c.ICEServers, node.ICEServer{URLs: parts})
 		case isTURN && len(parts) == 3:
-			c.ICEServers = append(c.ICEServers, node.ICEServer{URLs: parts[:1], Username: parts[1], Credential: parts[2]})
+			c.ICEServers = append(c.ICEServers, node.ICEServer{
+				URLs: parts[:1], Username: parts[1], Credential: parts[2],
+			})
 		case isTURN && len(parts) == 1 && hasSecret:
 			shared.URLs = append(shared.URLs, text)
 		default:

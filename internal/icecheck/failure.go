@@ -89,7 +89,7 @@ func (a *attempt) explain(c *client, err error) *Failure {
 		return wrongSource(a.address, *c.udp.stray.Load())
 	}
 	return &Failure{"no-answer", "no answer from " + a.address.String(), fmt.Sprintf(
-		"Check that the server runs at this address (--turn-ip), and that its firewall and this network pass %s port %d.",
+		"Check that the server runs at this address (--turn-ip), and that the firewalls at both ends pass %s port %d.",
 		strings.ToUpper(a.uri.Proto.String()), a.address.Port())}
 }
 

@@ -14,8 +14,8 @@ import (
 )
 
 // secret issues and checks credentials as in the TURN REST API (draft-uberti-behave-turn-rest-00). The user name holds
-// the expiry time and the user, and the password is the HMAC of that name. The key never leaves the process. That of the
-// node's own server is generated at each start.
+// the expiry time and the user, and the password is the HMAC of that name. The key never leaves the process. That of
+// the node's own server is generated at each start.
 type secret struct {
 	key   []byte
 	realm string

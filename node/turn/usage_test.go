@@ -84,7 +84,8 @@ func TestUseIsCounted(t *testing.T) {
 	testbed.Check(t, err)
 
 	got := s.Stats()
-	if got.Allocations != 1 || got.Capacity != 16384 || got.ToPeers != 16 || got.FromPeers != 3 || got.STUNRequests != 1 {
+	if got.Allocations != 1 || got.Capacity != 16384 || got.ToPeers != 16 || got.FromPeers != 3 ||
+		got.STUNRequests != 1 {
 		t.Errorf("with an allocation: %+v", got)
 	}
 	if !strings.Contains(log.String(), `INFO msg="TURN allocation created" remote=`+client.socket.LocalAddr().String()) {
@@ -113,7 +114,8 @@ func TestRefusalsAreLoggedAtALimitedRate(t *testing.T) {
 		time.Sleep(logInterval)
 		u.refused(RefusedCredentials, &net.UDPAddr{}, "")
 		lines := strings.Split(strings.TrimSpace(log.String()), "\n")
-		if len(lines) != 3 || !strings.Contains(lines[1], "reason=ports") || !strings.HasSuffix(lines[2], "suppressed=99") {
+		if len(lines) != 3 || !strings.Contains(lines[1], "reason=ports") ||
+			!strings.HasSuffix(lines[2], "suppressed=99") {
 			t.Errorf("the log: %s", log.String())
 		}
 	})
