@@ -1,6 +1,8 @@
 """Tells Schemathesis of the rules that JSON Schema cannot state."""
 
+import itertools
 import json
+import os
 import re
 from urllib.parse import parse_qs, urlsplit
 
@@ -10,6 +12,9 @@ from schemathesis.openapi.checks import RejectedPositiveData, UseAfterFree
 
 MAX_WAIT_MS = 300_000
 SHORT_WAIT_MS = 300
+TENANT = os.environ.get("TENANT")
+OTHER_TENANT = os.environ.get("OTHER_TENANT")
+TENANTS_IN_TURN = itertools.cycle([TENANT, OTHER_TENANT])
 
 
 def shorten_wait(case: schemathesis.Case) -> None:
@@ -19,10 +24,26 @@ def shorten_wait(case: schemathesis.Case) -> None:
         case.query["wait"] = SHORT_WAIT_MS
 
 
+def name_a_tenants_queue(case: schemathesis.Case) -> None:
+    """In a tenant's run, turns the description's example into a queue of that tenant or of the other."""
+    if TENANT and case.path_parameters.get("name") == "orders":
+        case.path_parameters["name"] = f"{next(TENANTS_IN_TURN)}.orders"
+
+
+@schemathesis.check
+def hides_the_other_tenant(
+    context: schemathesis.CheckContext, response: schemathesis.Response, case: schemathesis.Case
+) -> None:
+    """Fails if a successful answer names the other tenant. A refusal may repeat the name that was asked for."""
+    if OTHER_TENANT and response.status_code == 200 and OTHER_TENANT.encode() in response.content:
+        raise AssertionError(f"{TENANT} has seen {OTHER_TENANT}")
+
+
 @schemathesis.hook
 def before_call(context: schemathesis.HookContext, case: schemathesis.Case, kwargs: dict) -> None:
     """Makes valid keys unique, or most calls would end at a used one. Keeps the run from logging itself out."""
     shorten_wait(case)
+    name_a_tenants_queue(case)
     if case.path.endswith("/logout") and case.path_parameters.get("user") == "alice":
         case.path_parameters["user"] = "bob"
     key = case.headers.get("Idempotency-Key")

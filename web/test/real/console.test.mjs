@@ -1,6 +1,7 @@
 // The console, in Chromium and Firefox. The browsers share each test's nodes, which keeps the tests short.
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
+import { writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freeAddress } from "../../../internal/testbed/launcher.mjs";
@@ -86,6 +87,11 @@ test("two tenants see only their own, markup stays text, and the token is kept n
       await tab.click("Queues");
       await showsOnlyOwn(tab, `queue:///${own.org}.`);
       await tab.shows("tr", `topic:///${own.org}.news`, name);
+      await tab.click(`topic:///${own.org}.news`);
+      await tab.shows("#queue", `for ${name}`, "no consumer");
+      await tab.shows("#notice", "browse on queue:///dead-letters");
+      await tab.click("Usage");
+      await showsOnlyOwn(tab, name);
     });
     await inBoth((tab) => tab.follow("#"));
     await other.publish();
@@ -274,6 +280,62 @@ test("a pattern filters the logs, and a log's pages go back to its first entry",
     await tab.click("Previous");
     await tab.shows("tr:last-child", "[2]");
   });
+});
+
+test("a growing queue comes first, and its page has its consumers and dead letters", async (t) => {
+  const config = loginConfig(t);
+  const addressSettings = [{ match: "#", maxDeliveryAttempts: 1, deadLetter: "queue:///failed" }];
+  writeFileSync(config, JSON.stringify({ addressSettings }));
+  const node = await durableNode(t, ["--console", "--config", config]);
+  const me = await open(t, node.url, { warning() {} });
+  const inBoth = await visit(t, node);
+  await Promise.all(Array.from({ length: 60 }, (_, i) => me.queue(`a.${i}`).send("x".repeat(100 * i))));
+  const work = me.queue("work/slow");
+  await work.send("invalid\u202e");
+  const stuck = new Promise((resolve) => t.after(resolve));
+  await work.consume(({ value }) => (value === "job" ? stuck : Promise.reject(new Error("no order"))), { credit: 1 });
+  const sending = setInterval(() => work.send("job").catch(() => {}), 50);
+  try {
+    await inBoth(async (tab) => {
+      await tab.click("Queues");
+      await tab.shows("tr:first-child[data-mark=growing]", "queue:///work/slow", "growing");
+      await tab.shows("tr:nth-child(2)[data-mark=dead-letters]", "queue:///failed");
+      await tab.click("queue:///work/slow");
+      await tab.shows("#queue", "growing", "Failed1", "Held1");
+      await tab.shows("#holders", me.url.split("/").at(-1));
+      await tab.shows("#rows tr", "no order", "invalid\\u202e");
+      await tab.click("Queues");
+      await tab.enter("filter", "A.5");
+      await tab.shows("#range", "1 to 11 of 11");
+      await tab.click("Size");
+      await tab.shows("#rows tbody tr:first-child", "queue:///a.59");
+      await tab.shows("#range", "of 11");
+      await tab.enter("filter", "home/#");
+      await tab.shows("#notice", "write home.#");
+    });
+  } finally {
+    clearInterval(sending);
+  }
+});
+
+test("large numbers keep their digits, and other protocols' topics are understood", async (t) => {
+  const node = await durableNode(t, ["--console", "--api"]);
+  const body = '{"order":1873402291540377613,"price":0.30000000000000000001}';
+  const post = (path) => fetch(urlOf(node, `/api/v1/${path}`), { method: "POST", body: Buffer.from(body) });
+  await post("logs/orders");
+  const inBoth = await visit(t, node);
+  await inBoth(async (tab) => {
+    await tab.click("Logs");
+    await tab.click("orders");
+    await tab.shows("td", body);
+    await tab.click("Tail");
+    await tab.enter("topic", "v1.0/+/lamp");
+    await tab.shows("#tail-notice", "write v1\\.0.*.lamp");
+    await tab.enter("topic", "/topic/news");
+    await tab.shows("#tail-state", "Following news");
+  });
+  await post("topics/news");
+  await inBoth((tab) => tab.shows("#messages td", body));
 });
 
 test("the demo page's folder does not serve the console without --console", async (t) => {

@@ -119,6 +119,7 @@ func TestAQueueNamesItsConsumersAndDeadLetters(t *testing.T) {
 	}
 	equal(t, len(read[letters](s, "dead-letters/failed").Messages), 16)
 	s.call("GET queues?contains=FAIL", "").is(200, `"deadLetters":true`, `"total":1`)
+	s.call("GET queues?sort=growing&limit=1", "").is(200, "queue:///failed")
 	s.call("GET dead-letters/stomp?after=AA", "").is(400)
 	for _, name := range []string{"a.*", "topic:///mqtt", "temp-queue:///a", "queue://"} {
 		s.call("GET queues/"+name, "").is(400)

@@ -45,12 +45,16 @@ func describeQueue(row queuelist.Row) listedQueue {
 
 func roundRate(perSecond float64) float64 { return math.Round(100*perSecond) / 100 }
 
-// growth is 0 unless the queue is growing, so that the order of the others does not change with each message.
-func (q listedQueue) growth() float64 {
-	if !q.Growing {
-		return 0
+// urgency orders the growing queues by their growth, and then those with dead letters. It is 0 for all others, so that
+// their order does not change with each message.
+func (q listedQueue) urgency() float64 {
+	switch {
+	case q.Growing:
+		return 2 + q.InPerSecond - q.OutPerSecond
+	case q.DeadLetters && q.Waiting > 0:
+		return 1
 	}
-	return q.InPerSecond - q.OutPerSecond
+	return 0
 }
 
 var queueListing = listing[listedQueue]{
@@ -66,7 +70,7 @@ var queueListing = listing[listedQueue]{
 		"oldestMs":     func(q listedQueue) float64 { return float64(q.OldestMs) },
 		"inPerSecond":  func(q listedQueue) float64 { return q.InPerSecond },
 		"outPerSecond": func(q listedQueue) float64 { return q.OutPerSecond },
-		"growing":      listedQueue.growth,
+		"growing":      listedQueue.urgency,
 	},
 }
 
