@@ -105,15 +105,34 @@ func (q *queue) measure(r *Report, now time.Time) {
 	r.Delayed = q.delayed.Len() + r.Retrying
 	r.Bytes = q.capacity.size()
 	r.MemoryBytes = min(q.capacity.memory(), r.Bytes)
-	r.Oldest = ageOf(q.backlog.oldest(), now)
+	r.Oldest = max(ageOf(q.backlog.oldest(), now), q.backlog.ready().age(now))
 	if q.unacked.count() > 0 {
 		for c := range q.consumers.all() {
-			r.Oldest = max(r.Oldest, ageOf(c.held.oldest(nil), now))
+			r.Oldest = max(r.Oldest, c.held.age(now))
 		}
 	}
 	r.In, r.Out = q.capacity.rates(now)
 	r.Failed = q.failed.movedCount()
 	r.TakesDeadLetters = q.capacity.tookDeadLetter()
+}
+
+// maxReplaced bounds the search for a list's oldest message, which holds the queue's lock.
+const maxReplaced = 1024
+
+// age returns the age of the list's oldest message. A last value takes the place of the one that it replaces, so older
+// messages can follow it.
+func (l *priorityList) age(now time.Time) (age time.Duration) {
+	for s := l.used; s != 0; s = s.rest() {
+		d := l.level(s.highest()).first
+		for replaced := 0; d != nil && replaced < maxReplaced; replaced++ {
+			age = max(age, ageOf(d, now))
+			if d.since <= d.number {
+				break
+			}
+			d = d.next
+		}
+	}
+	return age
 }
 
 // readySince returns the time, in Unix milliseconds, from which a message could be delivered. It is 0 if unknown.
@@ -175,7 +194,7 @@ func Inspect(b Broker, name QueueName) (Inspection, error) {
 	for _, c := range consumers {
 		in.Holders = append(in.Holders, ConsumerReport{
 			Guard: c.anyGuard(), Suspended: c.suspended, Held: c.held.count, HeldBytes: c.heldBytes,
-			Oldest: ageOf(c.held.oldest(nil), now),
+			Oldest: c.held.age(now),
 		})
 	}
 	return in, nil

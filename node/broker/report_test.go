@@ -1,0 +1,39 @@
+package broker
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestAReplacedValueDoesNotHideAnOlderMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, Settings{})
+		to := queueAt("prices?last-value=true")
+		set := func(key string) { f.must(f.post(&Message{To: to, LastValue: key})) }
+		expect := func(want time.Duration) {
+			t.Helper()
+			in, err := Inspect(f.Memory, QueueName{At: to})
+			f.must(err)
+			if got := in.Oldest.Round(time.Second); got != want {
+				t.Errorf("the oldest message is %v old, want %v", got, want)
+			}
+			for _, holder := range in.Holders {
+				if got := holder.Oldest.Round(time.Second); got != want {
+					t.Errorf("the oldest held message is %v old, want %v", got, want)
+				}
+			}
+		}
+		set("often")
+		set("seldom")
+		time.Sleep(time.Hour)
+		set("often")
+		expect(time.Hour)
+		set("seldom")
+		time.Sleep(time.Minute)
+		set("often")
+		expect(time.Minute)
+		employ(t, f.queue("prices"), 2)
+		expect(time.Minute)
+	})
+}
