@@ -92,7 +92,7 @@ func (f *failedMessages) conclude(letter *deadLetter, err error) (left bool) {
 	case err == nil:
 		f.q.capacity.release(letter.delivery)
 		f.q.resources.deadLettered.Add(1)
-		f.moved++
+		f.countMove(letter.to)
 	case !errors.Is(err, ErrFull) || f.q.deleted:
 		f.q.capacity.discard(letter.delivery, drops.Undeliverable)
 	default:
@@ -167,6 +167,8 @@ type failedMessages struct {
 
 	retrying int    // those of them that were parked, and so still count as waiting
 	moved    uint64 // the dead letters that have been forwarded
+
+	movedTo *address.Destination // where the latest of them went; nil before the first
 }
 
 func newFailedMessages(q *queue) failedMessages { return failedMessages{q: q} }
@@ -176,6 +178,15 @@ func (f *failedMessages) inTransit() int { return f.moving }
 func (f *failedMessages) inRetry() int { return f.retrying }
 
 func (f *failedMessages) movedCount() uint64 { return f.moved }
+
+func (f *failedMessages) latestTarget() *address.Destination { return f.movedTo }
+
+func (f *failedMessages) countMove(to address.Destination) {
+	f.moved++
+	if f.movedTo == nil || *f.movedTo != to {
+		f.movedTo = new(to)
+	}
+}
 
 // target returns the dead-letter address of a delivery, and whether it has one.
 func (f *failedMessages) target(d *Delivery) (address.Destination, bool) {

@@ -200,15 +200,22 @@ func Inspect(b Broker, name QueueName) (Inspection, error) {
 	return in, nil
 }
 
-// deadLetterAddress returns where the queue's failed messages go. If that depends on a message's topic, it returns one
-// of the addresses. It requires the broker's and the queue's lock.
+// deadLetterAddress returns where the queue's failed messages go. If that depends on a message's topic, it returns where
+// the latest went, or else the address of the first filter. It requires the broker's and the queue's lock.
 func (q *queue) deadLetterAddress() address.Destination {
-	for _, binding := range q.bindings.all() {
-		if n := len(binding.limits); n > 0 {
-			return binding.limits[n-1].settings.DeadLetter
+	var first *activeBinding
+	for filter, binding := range q.bindings.all() {
+		if len(binding.limits) > 0 && (first == nil || filter < first.Filter) {
+			first = binding
 		}
 	}
-	return q.capacity.settings().DeadLetter
+	if first == nil {
+		return q.capacity.settings().DeadLetter
+	}
+	if latest := q.failed.latestTarget(); latest != nil {
+		return *latest
+	}
+	return first.limits[len(first.limits)-1].settings.DeadLetter
 }
 
 // findQueue returns nil if there is no such queue. It takes the broker's read lock.

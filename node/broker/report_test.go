@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,4 +37,29 @@ func TestAReplacedValueDoesNotHideAnOlderMessage(t *testing.T) {
 		employ(t, f.queue("prices"), 2)
 		expect(time.Minute)
 	})
+}
+
+func TestASubscriptionNamesTheQueueThatHasItsDeadLetters(t *testing.T) {
+	f := newFixture(t, Settings{})
+	f.Configure(func(name string) Settings { return Settings{DeadLetter: queueAt("dead-" + name)} })
+	id := ID{Owner: "ann", Name: "all"}
+	q, err := f.Subscription(id, Settings{PerBinding: true})
+	f.must(err)
+	for i := range 8 {
+		topic := topicAt(fmt.Sprint("t", i))
+		f.must(f.bindTo(q, topic.Name))
+		f.must(f.post(textTo(topic, "x")))
+	}
+	expect := func(want string) {
+		t.Helper()
+		for range 20 {
+			in, err := Inspect(f.Memory, QueueName{Subscription: id})
+			f.must(err)
+			if in.DeadLetter.Name != want {
+				t.Fatalf("dead letters are said to be in %s, want %s", in.DeadLetter.Name, want)
+			}
+		}
+	}
+	employ(t, q, 8).has[5].Reject()
+	expect("dead-t5")
 }
