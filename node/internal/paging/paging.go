@@ -20,7 +20,9 @@ const (
 	// MaxAge is how old the figures of a later page can be.
 	MaxAge = 5 * time.Second
 	// maxSnapshots bounds the listings that are kept at once. Others are collected for each page.
-	maxSnapshots = 8
+	maxSnapshots = 64
+	// maxPerUser keeps one user from slowing down the listings of all others.
+	maxPerUser = 8
 )
 
 // A Scope identifies the rows of a listing.
@@ -186,7 +188,7 @@ func (c *Cache) replace(q Query) *snapshot {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.remove(q.Scope)
-	if q.After == "" || len(c.snapshots) == maxSnapshots {
+	if q.After == "" || !c.hasRoomFor(q.Viewer.ID()) {
 		return nil
 	}
 	if c.snapshots == nil {
@@ -198,6 +200,17 @@ func (c *Cache) replace(q Query) *snapshot {
 	return s
 }
 
+// hasRoomFor reports whether a user may have another snapshot. c.mu is held.
+func (c *Cache) hasRoomFor(user string) bool {
+	own := 0
+	for scope := range c.snapshots {
+		if scope.Viewer.ID() == user {
+			own++
+		}
+	}
+	return own < maxPerUser && len(c.snapshots) < maxSnapshots
+}
+
 // fill completes a snapshot, unless it was removed meanwhile or the budget has no room.
 func (c *Cache) fill(scope Scope, s *snapshot, rest any, cost int) {
 	c.mu.Lock()
@@ -205,7 +218,11 @@ func (c *Cache) fill(scope Scope, s *snapshot, rest any, cost int) {
 	if c.snapshots[scope] != s {
 		return
 	}
-	if err := c.Budget.Reserve(budget.Buffers, cost, 0); err != nil {
+	held := 0
+	for _, other := range c.snapshots {
+		held += other.cost
+	}
+	if err := c.Budget.Reserve(budget.Buffers, cost, held); err != nil {
 		c.remove(scope)
 		return
 	}

@@ -136,3 +136,22 @@ func TestLargestFirst(t *testing.T) {
 		t.Error(keys)
 	}
 }
+
+func TestOneUserCannotTakeAllSnapshots(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cache := &Cache{Budget: budget.New(1 << 30)}
+		x := &table{rows: map[string]bool{"1": true, "2": true, "3": true, "4": true}}
+		for i := range maxSnapshots {
+			eve := &destinations.User{Name: "eve"} // each token has its own
+			_, _ = Read(cache, Query{Scope{eve, fmt.Sprint(i)}, "1", 1}, x.collect)
+		}
+		x.readings = 0
+		ann := Scope{Viewer: &destinations.User{Name: "ann"}}
+		for _, after := range []string{"1", "2", "3"} {
+			_, _ = Read(cache, Query{ann, after, 1}, x.collect)
+		}
+		if x.readings != 1 {
+			t.Errorf("three pages took %d readings", x.readings)
+		}
+	})
+}
