@@ -1,9 +1,12 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"path"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -83,6 +86,36 @@ func TestQueueAndUsage(t *testing.T) {
 	token()
 	code, out, problems := once("", "usage", node)
 	if code != 0 || !strings.Contains(out, "queue:///small") || !strings.Contains(problems, "warning: no users: ") {
+		t.Error(code, out, problems)
+	}
+}
+
+func TestUsageCountsASubscriptionWithManyTopicsOnce(t *testing.T) {
+	rows := []string{
+		`{"at":"topic:///a","subscription":"s","id":"subscription:///s","bytes":900}`,
+		`{"at":"topic:///b","subscription":"s","id":"subscription:///s","bytes":900}`,
+		`{"at":"topic:///c","subscription":"s","id":"subscription:///s","bytes":900}`,
+		`{"at":"queue:///second","bytes":800}`,
+		`{"at":"queue:///third","bytes":700}`,
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		route := path.Base(r.URL.Path)
+		if route != "queues" {
+			fmt.Fprintf(w, `{%q:[]}`, route)
+			return
+		}
+		first, _ := strconv.Atoi(r.FormValue("after"))
+		limit, _ := strconv.Atoi(r.FormValue("limit"))
+		end := min(first+limit, len(rows))
+		next := ""
+		if end < len(rows) {
+			next = strconv.Itoa(end)
+		}
+		fmt.Fprintf(w, `{"queues":[%s],"next":%q}`, strings.Join(rows[first:end], ","), next)
+	}))
+	defer server.Close()
+	code, out, problems := once("", "usage", "--limit=2", "--node="+server.URL+"/ws")
+	if code != 0 || strings.Count(out, "\n") != 3 || !strings.HasSuffix(out, "queue:///second\n") {
 		t.Error(code, out, problems)
 	}
 }

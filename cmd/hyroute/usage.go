@@ -137,7 +137,8 @@ type usageList[Row usageRow] struct {
 
 // add prints the list, or keeps it for --json. A list that the user may not see gets a warning.
 func (l usageList[Row]) add(r *usageReport) error {
-	raw, rows, warning, err := l.fetch(r)
+	found, err := l.fetch(r)
+	warning := found.warning
 	if errors.Is(err, errForbidden) {
 		warning = err.Error()
 	} else if err != nil {
@@ -146,41 +147,72 @@ func (l usageList[Row]) add(r *usageReport) error {
 	if warning != "" {
 		warn(r.command, "warning: no %s: %s", l.name, warning)
 	}
-	r.lists[l.name] = append([]json.RawMessage{}, raw...)
-	if r.asJSON || len(rows) == 0 {
+	r.lists[l.name] = append([]json.RawMessage{}, found.raw...)
+	if r.asJSON || len(found.rows) == 0 {
 		return nil
 	}
 	if r.printed {
 		fmt.Fprintln(r.command.OutOrStdout())
 	}
 	r.printed = true
-	return printTable(r.command.OutOrStdout(), l.header, rows)
+	return printTable(r.command.OutOrStdout(), l.header, found.rows)
 }
 
-// fetch returns the rows that take any space, as the node sent them and decoded.
-func (l usageList[Row]) fetch(r *usageReport) (raw []json.RawMessage, rows []Row, warning string, err error) {
+// largestRows collects the rows of a usageList, as the node sent them and decoded.
+type largestRows[Row usageRow] struct {
+	raw     []json.RawMessage
+	rows    []Row
+	warning string
+}
+
+// fetch returns the largest rows of each order that take any space.
+func (l usageList[Row]) fetch(r *usageReport) (found largestRows[Row], err error) {
 	for _, sort := range l.sorts {
-		query := url.Values{"sort": {sort}, "limit": {strconv.Itoa(r.limit)}}
-		var body json.RawMessage
-		if err := r.read(r.command, l.route+"?"+query.Encode(), &body); err != nil {
-			return nil, nil, "", err
-		}
-		page, err := readAPIPage(body, l.route)
-		if err != nil {
-			return nil, nil, "", errNoAPI
-		}
-		warning = page.Warning
-		found, err := decodeRows[Row](page.rows)
-		if err != nil {
-			return nil, nil, "", err
-		}
-		for i, row := range found {
-			isSame := func(other Row) bool { return other.identity() == row.identity() }
-			if row.size() > 0 && !slices.ContainsFunc(rows, isSame) {
-				raw = append(raw, page.rows[i])
-				rows = append(rows, row)
-			}
+		if err := l.fetchOrder(r, sort, &found); err != nil {
+			return largestRows[Row]{}, err
 		}
 	}
-	return raw, rows, warning, nil
+	return found, nil
+}
+
+// fetchOrder adds the largest rows of one order. One subscription can fill a page, because each topic has a row.
+func (l usageList[Row]) fetchOrder(r *usageReport, sort string, found *largestRows[Row]) error {
+	query := url.Values{"sort": {sort}, "limit": {strconv.Itoa(r.limit)}}
+	seen := map[string]bool{}
+	for {
+		page, rows, err := l.fetchPage(r, query)
+		if err != nil {
+			return err
+		}
+		found.warning = page.Warning
+		for i, row := range rows {
+			isSame := func(other Row) bool { return other.identity() == row.identity() }
+			if row.size() > 0 && !slices.ContainsFunc(found.rows, isSame) {
+				found.raw = append(found.raw, page.rows[i])
+				found.rows = append(found.rows, row)
+			}
+			seen[row.identity()] = true
+			if len(seen) == r.limit {
+				return nil
+			}
+		}
+		if page.Next == "" || page.Next == query.Get("after") {
+			return nil
+		}
+		query.Set("after", page.Next)
+		query.Set("limit", strconv.Itoa(maxUsageRows))
+	}
+}
+
+func (l usageList[Row]) fetchPage(r *usageReport, query url.Values) (apiPage, []Row, error) {
+	var body json.RawMessage
+	if err := r.read(r.command, l.route+"?"+query.Encode(), &body); err != nil {
+		return apiPage{}, nil, err
+	}
+	page, err := readAPIPage(body, l.route)
+	if err != nil {
+		return page, nil, errNoAPI
+	}
+	rows, err := decodeRows[Row](page.rows)
+	return page, rows, err
 }
