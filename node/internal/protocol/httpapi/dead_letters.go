@@ -60,6 +60,10 @@ func (s *Service) listDeadLetters(c *call) *response {
 	if !s.viewer(c).MayBrowse(in) {
 		return mayNotBrowse(c, in)
 	}
+	if in.Routing == address.Multicast && in.Queue == "" {
+		const format = "the dead letters of %.200s go to %.200s, which keeps none; its subscriptions have them"
+		return failure(400, "bad-address", "bad-name", format, c.name, in)
+	}
 	page, err := searchLetters(s.options.Queues.Broker, in, at, c.limit, wanted)
 	if err != nil {
 		return unavailable(err.Error())

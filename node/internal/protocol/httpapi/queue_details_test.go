@@ -164,3 +164,14 @@ func TestANameCanHaveSlashesInTheMiddleOfAPath(t *testing.T) {
 		s.call("DELETE rooms/docs/plan/members/"+id, "").is(200, `"removed":1`)
 	})
 }
+
+func TestDeadLettersThatGoToATopicAreNotListedAsNone(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		settings := withLogins()
+		settings.Settings = []destinations.Setting{{Match: "jobs", DeadLetter: "topic:///failed"}}
+		s := startInBubble(t, server.Config{Settings: settings})
+		s.call("POST queues/jobs", "x").is(200)
+		s.call("GET dead-letters/jobs", "").is(400, "go to topic:///failed")
+	})
+}
