@@ -271,32 +271,54 @@ func (id ID) UniqueName() string {
 	return "subscription:///" + strings.ToLower(base32.StdEncoding.EncodeToString(digest[:15]))
 }
 
-// Subscriptions implements SubscriptionAdmin.
+// Subscriptions implements SubscriptionAdmin. It takes the broker's lock anew for each subscription, because a writer
+// that waited for the whole list would stop all senders.
 func (b *Memory) Subscriptions() []SubscriptionState {
-	ts := b.tables()
-	ts.mu.RLock()
-	defer ts.mu.RUnlock()
-	all := []SubscriptionState{}
+	queues := b.tables().allSubscriptions()
+	all := make([]SubscriptionState, 0, len(queues))
 	now := time.Now()
-	for id, q := range ts.queues.subscriptions() {
-		var counts Report
-		q.measure(&counts, now)
-		s := SubscriptionState{
-			ID: id, Durable: !q.transient, Waiting: counts.Waiting, Held: counts.Held, Consumers: counts.Consumers,
-			Figures: counts.Figures,
+	for _, q := range queues {
+		if s, exists := q.subscriptionState(now); exists {
+			all = append(all, s)
 		}
-		q.mu.Lock()
-		s.User = q.billing.user()
-		q.mu.Unlock()
-		for filter, binding := range q.bindings.all() {
-			if !binding.scope().Temporary { // the name of a temporary topic is a secret
-				s.Topics = append(s.Topics, filter)
-			}
-		}
-		slices.Sort(s.Topics)
-		all = append(all, s)
 	}
 	return all
+}
+
+// allSubscriptions takes the broker's read lock.
+func (ts *tables) allSubscriptions() []*queue {
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	all := make([]*queue, 0, ts.queues.subscriptionCount())
+	for _, q := range ts.queues.subscriptions() {
+		all = append(all, q)
+	}
+	return all
+}
+
+// subscriptionState takes the broker's read lock and the queue's lock.
+func (q *queue) subscriptionState(now time.Time) (s SubscriptionState, exists bool) {
+	var counts Report
+	q.measure(&counts, now)
+	q.tables.mu.RLock()
+	defer q.tables.mu.RUnlock()
+	if !q.tables.queues.has(q) {
+		return s, false
+	}
+	s = SubscriptionState{
+		ID: q.id, Durable: !q.transient, Waiting: counts.Waiting, Held: counts.Held, Consumers: counts.Consumers,
+		Figures: counts.Figures,
+	}
+	q.mu.Lock()
+	s.User = q.billing.user()
+	q.mu.Unlock()
+	for filter, binding := range q.bindings.all() {
+		if !binding.scope().Temporary { // the name of a temporary topic is a secret
+			s.Topics = append(s.Topics, filter)
+		}
+	}
+	slices.Sort(s.Topics)
+	return s, true
 }
 
 // PurgeSubscription implements SubscriptionAdmin.

@@ -2,6 +2,8 @@ package broker
 
 import (
 	"fmt"
+	"runtime"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -62,4 +64,37 @@ func TestASubscriptionNamesTheQueueThatHasItsDeadLetters(t *testing.T) {
 	}
 	employ(t, q, 8).has[5].Reject()
 	expect("dead-t5")
+}
+
+// A writer that waits for the broker's lock stops all senders, so a listing must not hold it from queue to queue.
+func TestListingSubscriptionsLeavesTheBrokerUnlocked(t *testing.T) {
+	f := newFixture(t, Settings{})
+	f.subscribe("busy", "a")
+	q := findQueue(f.Memory, QueueName{Subscription: ID{Name: "busy"}})
+	q.mu.Lock()
+	listed := make(chan []SubscriptionState)
+	go func() { listed <- f.Subscriptions() }()
+	awaitCallFrom("(*queue).measure", "TestListingSubscriptionsLeavesTheBrokerUnlocked")
+	free := f.tables().mu.TryLock()
+	if free {
+		f.tables().mu.Unlock()
+	}
+	q.mu.Unlock()
+	if all := <-listed; !free || len(all) != 1 {
+		t.Errorf("the broker's lock was free: %v; listed %v", free, all)
+	}
+}
+
+// awaitCallFrom waits until a goroutine of a test is in a function.
+func awaitCallFrom(function, test string) {
+	stacks := make([]byte, 1<<22)
+	for {
+		size := runtime.Stack(stacks, true)
+		for stack := range strings.SplitSeq(string(stacks[:size]), "\n\n") {
+			if strings.Contains(stack, function) && strings.Contains(stack, test) {
+				return
+			}
+		}
+		runtime.Gosched()
+	}
 }
