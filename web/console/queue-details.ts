@@ -3,7 +3,7 @@ import { byteSize } from "../page/words.ts";
 import type { Holder, InspectedQueue } from "./answers.ts";
 import { age, count, printable, rate } from "./format.ts";
 import { poll } from "./poll.ts";
-import { markOf } from "./queue-views.ts";
+import { markOf, stateOf } from "./queue-views.ts";
 import type { Session } from "./session.ts";
 import { type Column, type Row, Table } from "./table.ts";
 
@@ -63,7 +63,7 @@ export class QueueDetails {
     byId("figures").hidden = true;
     for (const value of this.#values) setText(value, "");
     this.#table.show([]);
-    this.#showMark(undefined);
+    this.#showState(undefined);
     setText(byId("queue-notice"), printable(notice));
   }
 
@@ -73,13 +73,13 @@ export class QueueDetails {
     byId("figures").hidden = false;
     for (const [i, [, text]] of figures.entries()) setText(this.#values[i]!, text(queue));
     this.#table.show(holders.map(rowOf));
-    this.#showMark(markOf(queue));
+    this.#showState(queue);
     setText(byId("queue-notice"), holders.length === 0 ? "This queue has no consumer." : "");
   }
 
-  #showMark(mark: Row["mark"]): void {
-    byId("queue-state").dataset.mark = mark ?? "";
-    setText(byId("queue-state"), mark?.replace("-", " ") ?? "");
+  #showState(queue: InspectedQueue | undefined): void {
+    byId("queue-state").dataset.mark = (queue && markOf(queue)) ?? "";
+    setText(byId("queue-state"), queue ? stateOf(queue) : "");
   }
 }
 

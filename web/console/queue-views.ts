@@ -37,7 +37,7 @@ function rowOf(queue: Queue): Row {
   const { at, subscription, id, user, client, consumers } = queue;
   const isTopic = !id && at.startsWith("topic:") && !at.includes("::");
   const mark = markOf(queue);
-  const names = [at, mark?.replace("-", " "), subscription, user, client];
+  const names = [at, stateOf(queue), subscription, user, client];
   const sizes = [queue.bytes, queue.memoryBytes].map((bytes) => (bytes > 0 ? byteSize(bytes) : ""));
   const figures = [
     count(queue.ready),
@@ -53,6 +53,11 @@ function rowOf(queue: Queue): Row {
     mark,
     cells: [...names, ...(isTopic ? figures.fill("") : figures), ...sizes, count(consumers)],
   };
+}
+
+export function stateOf(queue: Queue): string {
+  const states = [markOf(queue) === "dead-letters" && "dead letters", queue.growing && "growing"];
+  return states.filter(Boolean).join(", ");
 }
 
 export function markOf({ growing, deadLetters, waiting }: Queue): Row["mark"] {

@@ -50,7 +50,9 @@ func (s *Service) listDeadLetters(c *call) *response {
 	}
 	in := found.inspection.DeadLetter
 	wanted := func(m *broker.Message) bool { return m.FailedIn(found.name) }
-	if found.inspection.TakesDeadLetters && found.name.At != (address.Destination{}) {
+	// A queue in which dead letters are retried has failures of its own.
+	onlyCollects := found.inspection.TakesDeadLetters && found.inspection.Failed == 0
+	if onlyCollects && found.name.At != (address.Destination{}) {
 		in = found.name.At
 		wanted = func(*broker.Message) bool { return true }
 	}
