@@ -178,6 +178,10 @@ func (a *Authenticator) authenticate(client Client, p proof, accept func(*grant)
 			}
 			g, err = a.rules.Load().evaluate(p)
 		}
+		if refusal, known := errors.AsType[userRefusal](err); known {
+			client.User = refusal.user
+			err = refusal.error
+		}
 		if err != nil && !mayBeGuess(p, err) {
 			a.observer.LoginFailed(client, err)
 			return err

@@ -24,6 +24,22 @@ var (
 
 func invalidToken(cause string) error { return fmt.Errorf("%w: invalid token: %s", ErrDenied, cause) }
 
+// A userRefusal refuses credentials that are known to be a user's, so that the log can name that user.
+type userRefusal struct {
+	error
+	user string
+}
+
+func (e userRefusal) Unwrap() error { return e.error }
+
+// refusedUser adds the verified user to a refusal. user may be empty, and refusal nil.
+func refusedUser(user string, refusal error) error {
+	if user == "" || refusal == nil {
+		return refusal
+	}
+	return userRefusal{refusal, user}
+}
+
 // A LimitError reports that a client reached a configured limit.
 type LimitError struct {
 	Limit string // the configuration key, such as limits.perUser.connections

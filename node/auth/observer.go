@@ -1,6 +1,7 @@
 package auth
 
-// A Client identifies a connection in logs. User is unverified in a failed login.
+// A Client identifies a connection in logs. In a failed login, User is that of a token with a valid signature, or else
+// the unverified name that the client gave beside its password.
 type Client struct{ Protocol, Remote, User string }
 
 // An Observer receives events for logs and metrics. Its methods must be quick and must not call the Authenticator.

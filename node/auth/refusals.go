@@ -23,6 +23,20 @@ func (l *Login) ReportRefusal(name, permission string) {
 	ReportRefusal(l.auth, l.client(), name, permission)
 }
 
+// A joinObserver is a refusalObserver that tells a refused join from other refusals.
+type joinObserver interface {
+	RefusedJoin(c Client, topic, permission string)
+}
+
+// ReportRefusedJoin is ReportRefusal for a join, which other permissions than the missing one would allow too.
+func (l *Login) ReportRefusedJoin(topic, permission string) {
+	if o, ok := l.auth.observer.(joinObserver); ok {
+		o.RefusedJoin(l.client(), topic, permission)
+	} else {
+		l.ReportRefusal(topic, permission)
+	}
+}
+
 // ReportRemoval tells the observer that this client was removed. l may be nil.
 func (l *Login) ReportRemoval(room, reason string) {
 	if l == nil {

@@ -193,7 +193,7 @@ func (r *Rules) evaluate(p proof) (*grant, error) {
 		return nil, errPasscode
 	}
 	if g.user != nil && slices.Contains(r.auth.RevokedUsers, g.user.Name) {
-		return nil, ErrRevoked
+		return nil, refusedUser(g.user.Name, ErrRevoked)
 	}
 	return g, nil
 }
@@ -207,7 +207,7 @@ func (r *Rules) evaluateToken(g *grant) error {
 	if err != nil {
 		return err
 	}
-	return r.applyClaims(g, t)
+	return refusedUser(t.User, r.applyClaims(g, t))
 }
 
 // applyClaims fills in a grant from the claims of a valid token.

@@ -112,14 +112,22 @@ func (v *verifier) verify(p proof) (*verifiedToken, error) {
 		return nil, invalidToken("critical header extensions (crit) are not supported")
 	}
 	t := &verifiedToken{claims: signed.claims, signer: signer}
+	if err := v.checkClaims(t); err != nil {
+		return nil, refusedUser(t.User, err)
+	}
+	return t, nil
+}
+
+// checkClaims reads and checks the claims of a token whose signature is valid.
+func (v *verifier) checkClaims(t *verifiedToken) error {
 	var expires, notBefore *jwt.NumericDate
 	var audiences jwt.ClaimStrings
 	_ = t.read("iat", &t.issued) // a malformed iat counts as missing
-	err = cmp.Or(t.read("exp", &expires), t.read("nbf", &notBefore), t.read("aud", &audiences),
+	err := cmp.Or(t.read("exp", &expires), t.read("nbf", &notBefore), t.read("aud", &audiences),
 		t.read("iss", &t.Issuer),
 		t.readUser(v.config.Claims.User), t.readRights(v.config.Claims.Rights), t.readNames(v.config.Claims.Names))
 	if err != nil {
-		return nil, invalidToken(err.Error())
+		return invalidToken(err.Error())
 	}
 	audience := v.config.Audience
 	now := time.Now()
@@ -129,26 +137,26 @@ func (v *verifier) verify(p proof) (*verifiedToken, error) {
 		audiences = []string{t.claims.text("client_id")}
 	}
 	if age := v.config.MaxAge; age > 0 && !validIssueTime(t.issued) {
-		return nil, invalidToken("auth.jwt.maxAge needs a time of issue (iat) in seconds that is not in the future")
+		return invalidToken("auth.jwt.maxAge needs a time of issue (iat) in seconds that is not in the future")
 	} else if age > 0 && expires != nil && t.issued.Add(age).Before(expires.Time) {
 		expires = &jwt.NumericDate{Time: t.issued.Add(age)}
 	}
 	switch {
 	case expires == nil:
-		return nil, invalidToken("the expiry time (exp) is missing")
+		return invalidToken("the expiry time (exp) is missing")
 	case !now.Before(expires.Time):
-		return nil, ErrExpired
+		return ErrExpired
 	case expires.Year() > 9999:
-		return nil, invalidToken("exp must be in seconds since 1970, not milliseconds")
+		return invalidToken("exp must be in seconds since 1970, not milliseconds")
 	case notBefore != nil && notBefore.After(now.Add(clockSkew)):
-		return nil, invalidToken("it is not valid yet (nbf)")
+		return invalidToken("it is not valid yet (nbf)")
 	case audience != "" && !slices.Contains(audiences, audience):
-		return nil, invalidToken(fmt.Sprintf("the audience (aud) must include %q", audience))
+		return invalidToken(fmt.Sprintf("the audience (aud) must include %q", audience))
 	case v.config.Issuer != "" && t.Issuer != v.config.Issuer:
-		return nil, invalidToken(fmt.Sprintf("the issuer (iss) must be %q", v.config.Issuer))
+		return invalidToken(fmt.Sprintf("the issuer (iss) must be %q", v.config.Issuer))
 	}
 	t.Expires = expires.Time
-	return t, nil
+	return nil
 }
 
 // read decodes a claim, if it is present.
@@ -174,7 +182,11 @@ func (t *verifiedToken) readUser(configured string) error {
 		t.User = id.String()
 		err = nil
 	}
-	return cmp.Or(err, checkUser(t.User, claim))
+	err = cmp.Or(err, checkUser(t.User, claim))
+	if err != nil {
+		t.User = "" // a refusal would log it
+	}
+	return err
 }
 
 // readRights reads the rights claim. It refuses a malformed claim only if that was evidently written for this node.

@@ -8,6 +8,9 @@ const (
 	PermissionMessage  = "message"
 )
 
+// JoinPermissions says what a join needs, both to the client and in the log.
+const JoinPermissions = "send and consume, or observe"
+
 // The reasons for which a connection is removed.
 const (
 	RemovedLost = "lost" // the client has stopped answering

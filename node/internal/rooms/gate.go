@@ -165,9 +165,10 @@ func (g *gate) access(login *auth.Login, room string) (writes bool, err error) {
 	topic := g.topic(room)
 	writes = g.permits(user, destinations.Send, topic) && g.permits(user, destinations.Consume, topic)
 	if !writes && !g.permits(user, destinations.Observe, topic) {
-		err = forbidden("user %q needs the permissions send and consume, or observe, on the topic %s",
-			user.ID(), g.pattern(topic))
-		err = g.deny(login, room, g.missingToWrite(login, room), err)
+		err = forbidden("user %q needs the permissions %s, on the topic %s",
+			user.ID(), audit.JoinPermissions, g.pattern(topic))
+		missing := g.missingToWrite(login, room)
+		err = &denial{err, func() { login.ReportRefusedJoin(topic.String(), string(missing)) }}
 	}
 	return writes, err
 }
@@ -240,6 +241,12 @@ func (g *gate) basisOf(runtime address.Address) permissionBasis {
 		return permissionBasis{}
 	}
 	return permissionBasis{login, login.User(), g.resolver.Syntax(), g.rate()}
+}
+
+// changedUser reports whether a member's runtime is now logged in as another user than the one that joined.
+func (g *gate) changedUser(m *member) bool {
+	login, err := g.auth.Runtime(m.runtime)
+	return err == nil && login.User().ID() != m.user
 }
 
 // review returns a member's current terms, or reports that its permission is revoked. A missing or expired login
