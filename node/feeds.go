@@ -14,7 +14,7 @@ type feedDirectory struct{ node *Node }
 
 func (d feedDirectory) Locate(runtime address.Address) fanout.Target {
 	r, _, remote := d.node.routes.locate(runtime)
-	if r == nil {
+	if r == nil || r.changesUser() {
 		return fanout.Target{}
 	}
 	if c := r.client.Load(); c != nil {

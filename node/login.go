@@ -26,6 +26,7 @@ func (t *routeTable) replaceLogin(r *route, login *auth.Login) {
 	if old := r.login; old != nil {
 		if old.User().ID() != login.User().ID() {
 			t.announceRevoked(r)
+			t.separateUsers(r, old)
 		}
 		old.Close()
 	}

@@ -207,6 +207,8 @@ func (r *relay) send(to *route, f []byte) (reason byte) {
 func (r *relay) admitFrame(to *route, sessions, internal bool, f []byte) (reason byte) {
 	c := r.client
 	switch {
+	case to.changesUser(), internal && c.session.Load().route.changesUser():
+		return frame.NoticeFull
 	case !c.mayMessage(to):
 		r.explainRefusedFrame(errMayNotMessage)
 		return frame.NoticeForbidden

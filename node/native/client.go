@@ -47,6 +47,16 @@ func (l *currentLogin) User() *destinations.User { return l.Load().User() }
 // ConnectionID is that of auth.Login.
 func (l *currentLogin) ConnectionID() string { return l.Load().ConnectionID() }
 
+// renew stores a later login of the same user, or the first one of a client that was anonymous. It reports false for
+// the login of another user, who must inherit nothing.
+func (l *currentLogin) renew(login *auth.Login) bool {
+	if user := l.User(); user != nil && user.ID() != login.User().ID() {
+		return false
+	}
+	l.Store(login)
+	return true
+}
+
 // temporary is an address that is deleted when its client leaves.
 type temporary struct {
 	address.Destination
@@ -132,11 +142,30 @@ func (s *Service) Present(runtime string, is bool) {
 	}
 	s.schedule(url, func() {
 		if c := s.client(url); c != nil && is {
-			c.markPresent()
+			s.returned(c)
 		} else if c != nil {
 			s.markAbsent(c)
 		}
 	})
+}
+
+// returned resumes a client that has connected again, unless it is now another user.
+func (s *Service) returned(c *client) {
+	login, err := s.login(c.runtime)
+	if err == nil && c.follows(login) {
+		s.applyLogin(c, login)
+	}
+	if s.client(c.runtime) == c {
+		c.markPresent()
+	}
+}
+
+// applyLogin puts a client's latest login in force. If that is another user's, the client ends with all that it holds.
+func (s *Service) applyLogin(c *client, login *auth.Login) {
+	sameUser := c.login.renew(login)
+	if !sameUser {
+		s.evict(c)
+	}
 }
 
 // Restarted tells the service that a runtime has connected as a new run does. What the earlier run holds ends with the
@@ -222,7 +251,7 @@ func (s *Service) Review() {
 	defer s.mu.Unlock()
 	for url, c := range s.clients {
 		if login, err := s.login(url); err == nil && c.follows(login) {
-			c.login.Store(login) // takes effect at once, however long the client's task queue is
+			c.login.renew(login) // takes effect at once, however long the client's task queue is
 		}
 		s.schedule(url, func() { s.review(c) })
 	}
@@ -239,7 +268,7 @@ func (s *Service) review(c *client) {
 	case s.client(c.runtime) != c:
 	case err == nil:
 		if c.follows(login) {
-			c.login.Store(login)
+			s.applyLogin(c, login)
 		}
 		for _, cons := range c.consumers {
 			cons.followScope()

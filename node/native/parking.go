@@ -14,7 +14,6 @@ const defaultSubscriptionExpiry = 150 * time.Second
 // A parking is the state of a plain subscription that waits for its client beyond the grace period. It collects
 // messages, but counts against no limit that could refuse anyone (see broker.SetAbsent).
 type parking struct {
-	user   string
 	expiry *graceTimer
 }
 
@@ -51,13 +50,13 @@ func (cons *consumer) park(since time.Time) {
 		return
 	}
 	expiry := cmp.Or(s.Resolver.Limits().SubscriptionExpiry, defaultSubscriptionExpiry)
-	cons.parked = &parking{user: cons.client.login.User().ID()}
+	cons.parked = &parking{}
 	cons.parked.expiry = s.afterGrace(cons.client.runtime, since, expiry, cons.lost)
 	cons.release()
 }
 
 // unpark gives a subscription back to its client. After an error it stays parked. It is closed if it has ended
-// meanwhile, or if the client is now another user.
+// meanwhile.
 func (cons *consumer) unpark(login *auth.Login) (intact bool, err error) {
 	c := cons.client
 	release, err := login.Subscribe(c.subscriptions() - 1)
@@ -66,7 +65,7 @@ func (cons *consumer) unpark(login *auth.Login) (intact bool, err error) {
 	}
 	cons.release = release
 	exists := broker.SetAbsent(cons.queue, cons.observes)
-	if !exists || login.User().ID() != cons.parked.user {
+	if !exists {
 		c.drop(cons)
 		return false, nil
 	}

@@ -363,11 +363,14 @@ func (s *Service) forget(m *member) {
 }
 
 func (s *Service) connectionChanged(change connectionChange) {
-	for _, m := range s.byRuntime[change.runtime.String()] {
-		if change.connected {
-			m.reconnected()
-		} else {
+	for _, m := range slices.Clone(s.byRuntime[change.runtime.String()]) {
+		switch {
+		case !change.connected:
 			m.disconnected()
+		case s.gate.changedUser(m):
+			s.evict(m, roomwire.ReasonForbidden)
+		default:
+			m.reconnected()
 		}
 	}
 }
