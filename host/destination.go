@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hyroute/hyroute/host/internal/cborvalue"
+	"github.com/hyroute/hyroute/internal/sendbatch"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -178,13 +179,25 @@ func (d destination) send(ctx context.Context, value any, given []Properties) er
 	if d.err != nil {
 		return d.badName()
 	}
+	if batch, ok := value.(*sendbatch.Batch); ok {
+		return d.sendBatch(ctx, batch)
+	}
 	var p Properties
 	if len(given) > 0 {
 		p = given[0]
 	}
-	request, err := p.sendRequest()
+	request, body, err := d.encode(value, p)
 	if err != nil {
 		return err
+	}
+	return publicError(d.runtime.layers.queues.Send(ctx, request, body))
+}
+
+// encode returns the request that sends a value, and its body.
+func (d destination) encode(value any, p Properties) (*message.DestinationRequest, []byte, error) {
+	request, err := p.sendRequest()
+	if err != nil {
+		return nil, nil, err
 	}
 	for _, h := range request.Headers {
 		if !utf8.ValidString(h[0]) || !utf8.ValidString(h[1]) {
@@ -202,12 +215,12 @@ func (d destination) send(ctx context.Context, value any, given []Properties) er
 	}
 	form, body, err := d.runtime.encode(value)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	request.At = d.name.String()
 	request.ContentType = cmp.Or(p.ContentType, contentTypes[form])
 	request.Text = form == message.Text || form == message.JSON
-	return publicError(d.runtime.layers.queues.Send(ctx, request, body))
+	return request, body, nil
 }
 
 var contentTypes = [...]string{message.JSON: "application/json", message.CBOR: cborType}

@@ -46,7 +46,7 @@ func listenCommand() *cobra.Command {
 		Args: argumentCount(0, 0, "no arguments; give a name with --name"),
 		RunE: func(c *cobra.Command, _ []string) error {
 			l.command = c
-			return l.run(c.Context())
+			return untilStopped(c.Context(), l.run, func() bool { return l.seen.Load() < l.count })
 		},
 	}
 	l.flags(c, "name")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/terminal"
@@ -32,28 +33,14 @@ type publishResult struct {
 	Code      host.Code `json:"code,omitempty"`
 }
 
-// A sink takes the values of publish, in order.
+// A valueSeq yields the values to publish. An error ends it.
+type valueSeq = iter.Seq2[any, error]
+
+// A sink takes the values of publish.
 type sink interface {
-	send(ctx context.Context, value any) error
-	// finish waits for outstanding confirmations, and returns how many values are confirmed.
-	finish() (confirmed int, err error)
+	// sendAll sends the values in order until one fails, and returns how many are confirmed.
+	sendAll(ctx context.Context, values valueSeq) (confirmed int, err error)
 }
-
-// A destinationSink sends to a queue or topic, and waits for each confirmation.
-type destinationSink struct {
-	publish   func(context.Context, any, ...host.Properties) error
-	confirmed int
-}
-
-func (s *destinationSink) send(ctx context.Context, value any) error {
-	err := s.publish(ctx, value)
-	if err == nil {
-		s.confirmed++
-	}
-	return err
-}
-
-func (s *destinationSink) finish() (int, error) { return s.confirmed, nil }
 
 func publishCommand() *cobra.Command {
 	p := &publisher{}
@@ -62,7 +49,8 @@ func publishCommand() *cobra.Command {
 		Short: "Send messages to a topic, a queue, a room or a log",
 		Long: "Send TEXT to a topic, a queue, a room or a log.\n\n" +
 			"If TEXT is - or missing, each line of standard input is a message.\n" +
-			"The command stops at the first failure. The exit code is 0 if all messages were confirmed.",
+			"The command slows down at a rate limit, and stops at any other failure.\n" +
+			"The exit code is 0 if all messages were confirmed.",
 		Example: "  hyroute publish news.europe \"good morning\"\n" +
 			"  hyroute publish --room lobby --parse-json '{\"round\": 2}'\n" +
 			"  hyroute publish --queue orders < orders.txt",
@@ -70,6 +58,7 @@ func publishCommand() *cobra.Command {
 	}
 	p.flags(c, "name")
 	p.target.flags(c)
+	c.SetFlagErrorFunc(explainDash)
 	f := c.Flags()
 	f.BoolVar(&p.asJSON, "json", false, "print the outcome as a JSON line")
 	f.BoolVar(&p.parseJSON, "parse-json", false, "send each message as a JSON value instead of a text")
@@ -77,8 +66,17 @@ func publishCommand() *cobra.Command {
 	return c
 }
 
+// explainDash adds a hint to the error for a text such as -5, which is taken for a flag.
+func explainDash(c *cobra.Command, err error) error {
+	if _, unknown := errors.AsType[*pflag.NotExistError](err); unknown {
+		err = fmt.Errorf("%w\nIf that is the text, put -- before it, and all flags before the --: "+
+			"hyroute publish temperature -- -5", err)
+	}
+	return c.Parent().FlagErrorFunc()(c, err)
+}
+
 // values checks the command line, and returns what to send.
-func (p *publisher) values(c *cobra.Command, args []string) (iter.Seq2[any, error], error) {
+func (p *publisher) values(c *cobra.Command, args []string) (valueSeq, error) {
 	rest, err := p.target.choose(c, args)
 	switch {
 	case err != nil:
@@ -114,10 +112,10 @@ func (p *publisher) run(c *cobra.Command, args []string) error {
 	var watching sync.WaitGroup
 	watching.Go(func() { p.watch(c, r) })
 	defer watching.Wait()
-	to := p.newSink(ctx, r)
-	sendErr := p.sendAll(ctx, to, values)
-	confirmed, finishErr := to.finish()
-	err = cmp.Or(sendErr, finishErr)
+	confirmed, err := p.newSink(ctx, r).sendAll(ctx, values)
+	if err == nil {
+		p.target.warnOfQueue(ctx, c, r, "to send to it, use --queue")
+	}
 	if err != nil && ctx.Err() != nil {
 		err = errInterrupted
 	}
@@ -142,26 +140,11 @@ func (p *publisher) watch(c *cobra.Command, r *host.Runtime) {
 func (p *publisher) newSink(ctx context.Context, r *host.Runtime) sink {
 	switch p.target.kind {
 	case topicKind:
-		return &destinationSink{publish: r.Topic(p.target.name).Publish}
+		return &destinationSink{send: r.Topic(p.target.name).Publish, timeout: p.timeout}
 	case queueKind:
-		return &destinationSink{publish: r.Queue(p.target.name).Send}
+		return &destinationSink{send: r.Queue(p.target.name).Send, timeout: p.timeout}
 	}
 	return &roomSink{ctx: ctx, runtime: r, target: &p.target, timeout: p.timeout}
-}
-
-func (p *publisher) sendAll(ctx context.Context, to sink, values iter.Seq2[any, error]) error {
-	for value, err := range values {
-		if err != nil {
-			return err
-		}
-		bounded, cancel := context.WithTimeout(ctx, p.timeout)
-		err = to.send(bounded, value)
-		cancel()
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // report prints the outcome, and returns the command's error.

@@ -26,6 +26,27 @@ type roomSink struct {
 	err         error // why they were not confirmed
 }
 
+func (s *roomSink) sendAll(ctx context.Context, values valueSeq) (int, error) {
+	sendErr := s.sendEach(ctx, values)
+	confirmed, finishErr := s.finish()
+	return confirmed, cmp.Or(sendErr, finishErr)
+}
+
+func (s *roomSink) sendEach(ctx context.Context, values valueSeq) error {
+	for value, err := range values {
+		if err != nil {
+			return err
+		}
+		bounded, cancel := context.WithTimeout(ctx, s.timeout)
+		err = s.send(bounded, value)
+		cancel()
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (s *roomSink) send(ctx context.Context, value any) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -37,7 +39,8 @@ func tailCommand() *cobra.Command {
 			if err := f.check(c, args); err != nil {
 				return err
 			}
-			return f.run(c.Context())
+			defer catchBrokenPipe()()
+			return untilStopped(c.Context(), f.run, f.output.countUnmet)
 		},
 	}
 	f.output.command = c
@@ -79,7 +82,8 @@ func (f *follower) check(c *cobra.Command, args []string) error {
 	return nil
 }
 
-// run follows the target until it fails, --count is reached or the user interrupts. Only the first is an error.
+// run follows the target until it fails, --count is reached, the output is closed or ctx ends. Only the first is an
+// error.
 func (f *follower) run(ctx context.Context) error {
 	r, closeTrace, err := f.connect(ctx, nil)
 	if errors.Is(err, errInterrupted) {
@@ -90,13 +94,17 @@ func (f *follower) run(ctx context.Context) error {
 	}
 	following, stop := context.WithCancelCause(ctx)
 	f.output.stop = stop
+	f.output.timeLayout = time.TimeOnly
+	if f.target.kind == logKind { // its entries can be of any age
+		f.output.timeLayout = time.DateTime
+	}
 	f.output.out = interruptibleWriter{ctx, f.output.command.OutOrStdout()}
 	var watching sync.WaitGroup
 	watching.Go(func() { stop(f.watch(following, r)) })
 	stop(f.follow(following, r))
 	watching.Wait()
 	err = context.Cause(following)
-	if ctx.Err() != nil || errors.Is(err, context.Canceled) {
+	if ctx.Err() != nil || errors.Is(err, context.Canceled) || errors.Is(err, syscall.EPIPE) {
 		err = nil
 	}
 	return errors.Join(err, r.Close(), closeTrace())
@@ -166,6 +174,7 @@ func (f *follower) followTopic(ctx context.Context, r *host.Runtime) error {
 		return err
 	}
 	begin()
+	f.target.warnOfQueue(ctx, f.output.command, r, "to see its messages, use: hyroute dead-letters peek QUEUE")
 	<-ctx.Done()
 	return nil
 }

@@ -90,7 +90,7 @@ func (l *tailLine) setValue(p payload) {
 }
 
 // text formats the line for people. The event comes before all that a sender chooses, so that it cannot be forged.
-func (l *tailLine) text() string {
+func (l *tailLine) text(timeLayout string) string {
 	source := cmp.Or(l.Topic, l.From, l.ID)
 	if l.User != "" {
 		source += " (" + l.User + ")"
@@ -101,7 +101,7 @@ func (l *tailLine) text() string {
 	} else if l.Value != nil {
 		detail = fmt.Sprintf("%s", l.Value)
 	}
-	columns := []string{l.Time.Local().Format(time.TimeOnly), l.Event, source, detail}
+	columns := []string{l.Time.Local().Format(timeLayout), l.Event, source, detail}
 	columns = slices.DeleteFunc(columns, func(column string) bool { return column == "" })
 	return terminal.Line(strings.Join(columns, "  "))
 }

@@ -21,6 +21,8 @@ type tailOutput struct {
 	count   uint64
 	stop    context.CancelCauseFunc
 
+	timeLayout string
+
 	mu      sync.Mutex
 	printed uint64 // messages and entries
 }
@@ -61,6 +63,12 @@ func (o *tailOutput) print(line tailLine) {
 
 func (o *tailOutput) countReached() bool { return o.count > 0 && o.printed == o.count }
 
+func (o *tailOutput) countUnmet() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.printed < o.count
+}
+
 func (o *tailOutput) write(line tailLine) error {
 	if line.Time.IsZero() {
 		line.Time = time.Now()
@@ -69,7 +77,7 @@ func (o *tailOutput) write(line tailLine) error {
 	if o.asJSON {
 		return printJSONLines(o.out, []tailLine{line})
 	}
-	_, err := fmt.Fprintln(o.out, line.text())
+	_, err := fmt.Fprintln(o.out, line.text(o.timeLayout))
 	return err
 }
 

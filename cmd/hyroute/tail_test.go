@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -190,5 +191,14 @@ func TestCommandsLeaveTheHostToTheApplication(t *testing.T) {
 	keyboard.Close()
 	if code := <-code; code != 0 || !strings.Contains(out.String(), "Published 2 messages") {
 		t.Error(code, out.String())
+	}
+}
+
+func TestTailOfALogPrintsDates(t *testing.T) {
+	node, _ := serve(t)
+	expectExit(t, 0, "", "", "publish", "--log=a", "hello", "--node", node)
+	out := expectExit(t, 0, "hello", "", "tail", "--log=a", "--count=1", "--node", node)
+	if !regexp.MustCompile(`^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d  entry`).MatchString(out) {
+		t.Error(out)
 	}
 }

@@ -1,9 +1,12 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -24,6 +27,7 @@ const (
 // A target is the topic, queue, room or log of tail or publish.
 type target struct {
 	kind, name  string
+	bare        bool // the kind was not given, so it is a topic
 	secretFile  string
 	destination address.Destination // of a topic or queue
 	join        host.JoinOptions    // of a room or log
@@ -72,6 +76,7 @@ func (t *target) choose(c *cobra.Command, args []string) (rest []string, err err
 			t.name = name
 		}
 	}
+	t.bare = t.kind == topicKind && t.name == args[0]
 	return args[1:], nil
 }
 
@@ -91,11 +96,52 @@ func (t *target) prepare(c *cobra.Command) (err error) {
 	if err != nil {
 		return usageError{err}
 	}
+	t.warnOfMQTTSpelling(c)
 	t.join, err = joinOptions(t.secretFile)
 	if err == nil && hasSecret && t.join.Secret == "" {
 		return fmt.Errorf("--secret-file: %q holds no secret", t.secretFile)
 	}
 	return err
+}
+
+// warnOfMQTTSpelling warns of a topic that is written as in MQTT. Such a name is valid, but means another topic.
+func (t *target) warnOfMQTTSpelling(c *cobra.Command) {
+	name := t.destination.Name
+	words := address.DefaultSyntax.Split(name)
+	if t.kind != topicKind || !strings.Contains(name, "/") && !slices.Contains(words, "+") {
+		return
+	}
+	const text = "warning: / and + are ordinary characters by default, so %s is not the MQTT topic of that name; %s"
+	written := t.name
+	if strings.Contains(written, "://") {
+		written = name
+	}
+	if !strings.Contains(written, "/") { // only the wildcard is MQTT's
+		written = strings.Join(words, "/")
+	}
+	mqtt := address.Dialect{Syntax: address.DefaultSyntax, Levels: true}
+	if meant, err := mqtt.Read(written); err == nil {
+		warn(c, text, t, "for that, write '"+meant.Name+"'")
+	} else {
+		warn(c, text, t, "write . for /, and * for +")
+	}
+}
+
+// queueCheckTimeout bounds the request of warnOfQueue, on which nothing depends.
+const queueCheckTimeout = 5 * time.Second
+
+// warnOfQueue warns if a queue has the name that was taken for a topic's. hint says how to reach that queue.
+func (t *target) warnOfQueue(ctx context.Context, c *cobra.Command, r *host.Runtime, hint string) {
+	queue, err := address.Queue(t.name) // fails for a topic's full name
+	if !t.bare || err != nil || strings.ContainsAny(t.name, "*#>") {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, queueCheckTimeout)
+	defer cancel()
+	found, _ := r.Destinations(ctx, queue.String()) // a user need not be allowed to list it
+	if slices.ContainsFunc(found, func(d host.DestinationState) bool { return d.At == queue.String() }) {
+		warn(c, "warning: this is the topic %s, not the queue of that name; %s", t.name, hint)
+	}
 }
 
 func (t *target) inRoom() bool { return t.kind == roomKind || t.kind == logKind }

@@ -36,6 +36,11 @@ func (r *request) send(to destinations.Resolution) {
 		r.refuse(errStaleEpoch)
 		return
 	}
+	r.store(to, r.confirm)
+}
+
+// store sends the request's message, unless it repeats an earlier request.
+func (r *request) store(to destinations.Resolution, confirm sendResult) {
 	put := func(done sendResult) {
 		if err := r.login.Allow(r.size); err != nil {
 			done("", err)
@@ -44,16 +49,16 @@ func (r *request) send(to destinations.Resolution) {
 		r.put(to, true, done)
 	}
 	if r.ID == "" || len(r.ID) > maxRequestID {
-		put(r.confirm)
+		put(confirm)
 		return
 	}
 	id := r.runtime.ID() + " " + r.ID
 	if r.service.ids == nil || to.Temporary {
-		r.service.sends.once(id, put, r.confirm)
+		r.service.sends.once(id, put, confirm)
 	} else if key := keyOf(id); r.service.ids.storedEarlier(key) {
-		r.confirm(to.Destination.String(), nil)
+		confirm(to.Destination.String(), nil)
 	} else {
-		r.service.sends.once(id, func(done sendResult) { put(r.storeID(key, done)) }, r.confirm)
+		r.service.sends.once(id, func(done sendResult) { put(r.storeID(key, done)) }, confirm)
 	}
 }
 

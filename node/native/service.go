@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/hyroute/hyroute/internal/sendbatch"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
@@ -98,7 +99,7 @@ func (s *Service) Handle(from string, value []byte, reply func(code uint64, answ
 		r.refuse(fmt.Errorf("life must be at most %d bytes", requestOverhead))
 		return
 	}
-	if r.Do == "send" {
+	if r.sends() {
 		if !s.order.admit(runtime, r.ID, r.AfterID) {
 			r.refuse(errStaleEpoch)
 			return
@@ -199,6 +200,8 @@ func (r *request) withDestination(use destinations.Use, task func(destinations.R
 	}
 }
 
+func (r *request) sends() bool { return r.Do == "send" || r.Do == sendbatch.Operation }
+
 // releases reports whether the request only gives up something that the client holds.
 func (r *request) releases() bool {
 	return r.Do == "accept" || r.Do == "return" || r.Do == "close" || r.Do == "leave" || r.Do == "flow"
@@ -215,7 +218,7 @@ func (r *request) enqueue(queueName string, task func()) error {
 	s := r.service
 	size := requestOverhead + r.size
 	held := 0 // a client's own backlog of sends must not keep it from consuming or purging
-	if r.Do == "send" {
+	if r.sends() {
 		held = s.tasks.Waiting(queueName)
 	}
 	if err := s.Budget.Reserve(budget.Buffers, size, held); err != nil {
@@ -245,12 +248,16 @@ func (r *request) serve() {
 		return
 	}
 	if c := r.service.client(r.runtime); c != nil && r.Do != "leave" {
-		c.login.Store(r.login)
+		r.service.applyLogin(c, r.login)
+	}
+	if c := r.service.client(r.runtime); c != nil && r.Do != "leave" {
 		r.service.heard(c, r.Life)
 	}
 	switch r.Do {
 	case "send":
 		r.withDestination(destinations.Send, r.send)
+	case sendbatch.Operation:
+		r.withDestination(destinations.Send, r.sendBatch)
 	case "browse":
 		r.browse()
 	case "flow":
@@ -272,8 +279,8 @@ func (r *request) serve() {
 		r.finishIf(r.service.subscriptions != nil, r.changeSubscription)
 	default:
 		r.refuse(fmt.Errorf("unknown operation %.40q: do must be send, consume, accept, return, close, temporary, "+
-			"leave, list, browse, flow, peek, purge, requeue, subscriptions, purgeSubscription or deleteSubscription",
-			r.Do))
+			"leave, list, browse, flow, peek, purge, requeue, sendBatch, subscriptions, purgeSubscription or "+
+			"deleteSubscription", r.Do))
 	}
 }
 

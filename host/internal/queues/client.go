@@ -100,6 +100,20 @@ func (cl *Client) Send(ctx context.Context, request *message.DestinationRequest,
 	return err
 }
 
+// SendBatch is Send for a body with several messages. It also returns how many of them the node has taken.
+func (cl *Client) SendBatch(ctx context.Context, request *message.DestinationRequest, body []byte) (int, error) {
+	request.Do = sendBatch
+	request.ID = rand.Text()
+	answer, err := cl.Ask(ctx, request, body)
+	if err == nil {
+		return answer.Count, nil
+	}
+	if refusal := layer.ErrorOf(err).Answer; refusal != nil {
+		_ = json.Unmarshal(refusal.Body, &answer) // without a count, none is confirmed
+	}
+	return answer.Count, err
+}
+
 // Temporary creates a queue that ends with this runtime, and returns its name.
 func (cl *Client) Temporary(ctx context.Context) (string, error) {
 	if err := cl.awaitLogin(ctx); err != nil {

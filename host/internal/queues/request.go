@@ -18,6 +18,9 @@ const (
 	retryDelay = 500 * time.Millisecond
 )
 
+// sendBatch is the operation of SendBatch. Package sendbatch has the format of its body.
+const sendBatch = "sendBatch"
+
 // reasonsByStatus supplies the reason for older nodes, which send only a status.
 var reasonsByStatus = map[uint64]string{
 	400: "bad-request", 401: "login-required", 403: "forbidden", 404: "not-found", 503: "unavailable",
@@ -28,6 +31,7 @@ var newerOperations = map[string]string{
 	message.SendExtended:    "Values, Priority, Delay, MessageID, Type and Timestamp",
 	message.ConsumeExtended: "selectors",
 	"browse":                "browsing",
+	sendBatch:               "batches",
 }
 
 // untilWithdrawn is the sliding deadline of a request that its context bounds. The core withdraws no request that has
@@ -89,7 +93,7 @@ func (cl *Client) withDeadline(
 }
 
 func isSend(request *message.DestinationRequest) bool {
-	return request.Do == "send" || request.Do == message.SendExtended
+	return request.Do == "send" || request.Do == message.SendExtended || request.Do == sendBatch
 }
 
 // pause returns the delay before retrying after an error that may be due to a restart or failover of the node. It
