@@ -40,7 +40,7 @@ func ExampleServer_ServeHTTP() {
 		log.Fatal(err)
 	}
 	defer node.Close()
-	routes := http.NewServeMux()
+	routes := http.NewServeMux() // the default mux would also publish /debug/pprof/ and /debug/vars
 	routes.Handle("/ws", node)
 	backend := httptest.NewServer(routes)
 	defer backend.Close()

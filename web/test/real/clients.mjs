@@ -13,7 +13,7 @@ export async function open(t, url, options) {
 }
 
 /** Runs a node for all tests of a file. `join` connects a runtime and waits until it is ready. */
-export function sharedNode() {
+export function sharedNode(flags = []) {
   const node = {
     async join(t, options) {
       const runtime = await open(t, node.url, options);
@@ -21,7 +21,7 @@ export function sharedNode() {
       return runtime;
     },
   };
-  before(async () => Object.assign(node, await startNode(await freePort())));
+  before(async () => Object.assign(node, await startNode(await freePort(), "localhost", flags)));
   after(() => node.stop());
   return node;
 }

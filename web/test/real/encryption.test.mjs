@@ -18,7 +18,7 @@ import { serve } from "./serve.mjs";
 import { files } from "./stage.mjs";
 import { webkit } from "./webkit.mjs";
 
-const node = sharedNode();
+const node = sharedNode(["--origins", "localhost:*,plain.test:*"]);
 const marker = "marked plaintext";
 const echo = (me) => me.on("message", (m) => m.wantsReply && m.reply([m.value, m.encrypted, m.fingerprint ?? null]));
 

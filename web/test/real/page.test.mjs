@@ -8,7 +8,7 @@ import { collect, sharedNode } from "./clients.mjs";
 import { loginConfig } from "./login-config.mjs";
 import { freePort, startNode } from "./message-node.mjs";
 
-const node = sharedNode();
+const node = sharedNode(["--origins", "localhost:*,plain.test:*"]);
 let chromium;
 before(async () => {
   chromium = await browser(["--host-resolver-rules=MAP *.test 127.0.0.1"]);

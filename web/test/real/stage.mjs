@@ -20,8 +20,8 @@ export function files(changes = {}) {
 }
 
 /** Sets a stage for the tests of a file. */
-export async function stage(changes) {
-  const [chromium, node, server] = await Promise.all([browser(), freePort().then((port) => startNode(port)), serve(files(changes))]);
+export async function stage(changes, nodeFlags = []) {
+  const [chromium, node, server] = await Promise.all([browser(), freePort().then((port) => startNode(port, "localhost", nodeFlags)), serve(files(changes))]);
   return {
     chromium,
     node,

@@ -8,7 +8,8 @@ before(async () => {
   const headers = { "access-control-allow-origin": "*" };
   const shared = Object.fromEntries(Object.entries(files()).map(([path, file]) => [path, { ...file, headers }]));
   const body = '<iframe sandbox="allow-scripts" src="/"></iframe>';
-  set = await stage({ ...shared, "/sandbox": { type: "text/html", body } });
+  const anyOrigin = ["--origins", "*"]; // that of a sandboxed frame is null
+  set = await stage({ ...shared, "/sandbox": { type: "text/html", body } }, anyOrigin);
 });
 after(() => set.close());
 

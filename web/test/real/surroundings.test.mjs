@@ -12,7 +12,7 @@ import { files, stage } from "./stage.mjs";
 import { root } from "../corpus.mjs";
 
 let set;
-before(async () => (set = await stage()));
+before(async () => (set = await stage({}, ["--origins", "localhost:*,plain.test:*"])));
 after(() => set.close());
 
 const connect = (page, url = set.node.url, options = {}) =>

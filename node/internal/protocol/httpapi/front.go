@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	_ "embed"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -38,6 +39,12 @@ type Front struct {
 	Auth    *auth.Authenticator
 	Budget  *budget.Budget
 	Next    http.Handler // for other paths
+
+	HasLogins func() bool
+	// CheckName returns why the node is not served under the request's host name, or nil.
+	CheckName func(*http.Request) error
+	// PageRefused learns of a refusal for the page's origin, whose text a browser may hide from the page.
+	PageRefused func(r *http.Request, cause error)
 }
 
 // ServeHTTP implements http.Handler.
@@ -70,8 +77,12 @@ func (f *Front) answer(header http.Header, c *call) *response {
 	if !f.serves(r) {
 		return failure(404, "not-found", "unsupported", "the HTTP API is off; start the node with --api")
 	}
-	if refusal := f.checkOrigin(header, r); refusal != nil {
-		return refusal
+	if err := f.CheckName(r); err != nil {
+		return failure(403, "refused", "forbidden", "%v", err)
+	}
+	if err := f.checkOrigin(header, r); err != nil {
+		f.PageRefused(r, err)
+		return failure(403, "refused", "forbidden", "%v", err)
 	}
 	if refusal := c.findRoute(); refusal != nil {
 		return refusal
@@ -85,6 +96,9 @@ func (f *Front) answer(header http.Header, c *call) *response {
 	case c.route.serve == nil:
 		return &response{status: 200, contentType: jsonType, body: description}
 	}
+	if refusal := f.dropProxyLogin(c); refusal != nil {
+		return refusal
+	}
 	if owner := f.Owner(r.Context()); owner != nil {
 		return owner.serve(c)
 	}
@@ -93,7 +107,7 @@ func (f *Front) answer(header http.Header, c *call) *response {
 
 // checkOrigin applies --origins. Without that list, a cross-origin page needs a token, because any site can make a
 // visitor's browser post a form to a node that only the visitor can reach (cross-site request forgery).
-func (f *Front) checkOrigin(header http.Header, r *http.Request) *response {
+func (f *Front) checkOrigin(header http.Header, r *http.Request) error {
 	page := r.Header.Get("Origin")
 	if page == "" {
 		return nil
@@ -101,12 +115,45 @@ func (f *Front) checkOrigin(header http.Header, r *http.Request) *response {
 	header.Set("Vary", "Origin")
 	admitted := origins.Allowed(r, f.Origins)
 	if !admitted && len(f.Origins) > 0 {
-		return failure(403, "refused", "forbidden", "pages of %.100q are not among the node's --origins", page)
+		return fmt.Errorf("pages of %.100q are not among the node's --origins", page)
 	}
 	header.Set("Access-Control-Allow-Origin", page)
 	header.Set("Access-Control-Expose-Headers", replayedHeader+", Retry-After")
-	if !admitted && r.Method != http.MethodOptions && r.Header.Get("Authorization") == "" {
-		return failure(403, "refused", "forbidden", "a page of %.100q needs a token, or a place in --origins", page)
+	hasToken := r.Header.Get("Authorization") != "" && proxyScheme(r) == ""
+	if !admitted && r.Method != http.MethodOptions && !hasToken {
+		return fmt.Errorf("a page of %.100q needs a token, or a place in --origins", page)
 	}
+	return nil
+}
+
+// proxySchemes are those that a browser answers by itself, when a proxy asks for a password.
+var proxySchemes = []string{"Basic", "Digest", "Negotiate", "NTLM"}
+
+// proxyScheme returns the scheme of an Authorization header that was meant for a proxy, or "".
+func proxyScheme(r *http.Request) string {
+	scheme, _, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	for _, known := range proxySchemes {
+		if strings.EqualFold(scheme, known) {
+			return known
+		}
+	}
+	return ""
+}
+
+// dropProxyLogin makes a call anonymous whose Authorization was meant for a proxy. It refuses the call if the node has
+// logins of its own.
+func (f *Front) dropProxyLogin(c *call) *response {
+	scheme := proxyScheme(c.request)
+	if scheme == "" {
+		return nil
+	}
+	if f.HasLogins() {
+		return failure(401, "unauthorized", "login-required", `Authorization must be "Bearer " and a token, not %s. `+
+			"That header cannot carry a proxy's password too, so a proxy must not ask for one at %s", scheme, Prefix)
+	}
+	anonymous := *c.request
+	anonymous.Header = c.request.Header.Clone()
+	anonymous.Header.Del("Authorization")
+	c.request = &anonymous
 	return nil
 }
