@@ -61,7 +61,8 @@ func (o *serveOptions) flags(c *cobra.Command) {
 		"WebSocket `URL` as clients see it behind a proxy: wss://example.org/ws")
 	f.StringSliceVar(&o.proxies, "trusted-proxies", nil, "IP `addresses` or networks whose X-Forwarded-For is trusted")
 	f.StringSliceVar(&o.Origins, "origins", nil,
-		"`hosts` whose pages may connect, such as *.example.org or localhost:5173 (default: all)")
+		"`hosts` whose pages may connect, such as *.example.org or localhost:5173 "+
+			"(default: all, but only local pages on loopback without logins)")
 	f.StringVar(&o.STUN, "stun", "", "answer STUN on this UDP `address`, so that clients behind NAT can connect directly")
 	f.Lookup("stun").NoOptDefVal = turnPort
 	f.StringArrayVar(&o.ice, "ice", nil, "external `server`: stun:host:port or turn:host:port,user,secret; repeatable")

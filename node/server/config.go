@@ -47,7 +47,7 @@ type Config struct {
 	TURN           *turn.Config     // nil: no TURN server. Realm defaults to Domain
 	ICEServers     []node.ICEServer // external STUN and TURN servers
 	PublicURL      string           // the WebSocket URL that clients use, if the node is behind a proxy
-	Origins        []string         // hosts whose pages may connect; empty: all
+	Origins        []string         // hosts whose pages may connect; empty: all, but see docs/node.md#local-pages
 	TrustedProxies []netip.Prefix   // proxies whose X-Forwarded-For header gives the client's address
 	Web            fs.FS            // static files; nil: none
 	API            bool             // serve the HTTP API at /api/v1/ (docs/http-api.md)

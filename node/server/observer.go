@@ -148,9 +148,17 @@ func (o *observer) LimitReached(c auth.Client, e *auth.LimitError) {
 }
 
 func (o *observer) Refused(c auth.Client, name, permission string) {
+	o.refused(c, name, permission)
+}
+
+func (o *observer) RefusedJoin(c auth.Client, topic, permission string) {
+	o.refused(c, topic, permission, "needs", audit.JoinPermissions)
+}
+
+func (o *observer) refused(c auth.Client, name, permission string, more ...any) {
 	o.refusals.WithLabelValues(permission).Inc()
-	o.warnFairly("refused", loginLines, &c.User, "permission refused",
-		"user", c.User, "name", loggedName(name), "permission", permission)
+	fields := append([]any{"user", c.User, "name", loggedName(name), "permission", permission}, more...)
+	o.warnFairly("refused", loginLines, &c.User, "permission refused", fields...)
 }
 
 // loggedName shortens a name from a client. It hides that of a temporary destination, which is a secret.

@@ -310,8 +310,9 @@ func (s *Server) openQueues(ctx context.Context) (*queues, error) {
 }
 
 func (s *Server) acceptClients(ctx context.Context, gate *startupGate, limit int) {
-	clients := limitUpgrades(s.services.Auth, s.withAPI(ctx, withConsole(s.config.Console, s.workers.Handler(s.node))))
-	s.handler = withHealth(s.Ready, behindProxies(s.config.TrustedProxies, clients))
+	pages := s.onlyLocalPages(withConsole(s.config.Console, s.workers.Handler(s.node)))
+	clients := limitUpgrades(s.services.Auth, s.withAPI(ctx, pages))
+	s.handler = s.warnOfDefaultMux(withHealth(s.Ready, behindProxies(s.config.TrustedProxies, clients)))
 	metrics := http.NewServeMux()
 	metrics.Handle("GET /metrics", s.MetricsHandler())
 	if s.config.Pprof {

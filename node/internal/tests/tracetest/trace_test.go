@@ -93,7 +93,7 @@ func TestEachRefusalNamesTheUserTheNameAndThePermission(t *testing.T) {
 		ann.Join(ctx, "pay", host.JoinOptions{})
 		must(ann.Register("boss", nil)).Ready(ctx)
 		s.expect(1, "user=ann name=queue:///pay permission=createAddress")
-		s.expect(1, "user=ann name=topic:///rooms.pay permission=consume")
+		s.expect(1, `user=ann name=topic:///rooms.pay permission=consume needs="send and consume, or observe"`)
 		s.expect(1, "user=ann name=hyperty://localhost/boss permission=register")
 		anonymous := s.Connect(host.Options{})
 		anonymous.Queue("pay").Send(ctx, 1)
