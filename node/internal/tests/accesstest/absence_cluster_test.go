@@ -27,6 +27,7 @@ func TestAReturnToAnotherNodeAsAnotherUser(t *testing.T) {
 	d.runtime = must(host.Connect(ctx, d.router.URL, options))
 	defer d.runtime.Close()
 	d.subscribe(ctx)
+	d.runtime.Listen(func(m *host.Message) { d.receive(m.Text()) })
 	var received []string
 	awaitTopic := func(id string) {
 		testbed.Eventually(t, "the device gets "+id, func() bool {
@@ -35,12 +36,12 @@ func TestAReturnToAnotherNodeAsAnotherUser(t *testing.T) {
 			return slices.Contains(received, id)
 		})
 	}
-	must(0, backend.Send(ctx, "hyperty://localhost/ann", "first"))
+	must(0, backend.Send(ctx, d.runtime.Address(), "first"))
 	awaitTopic("before")
 
 	d.goOffline(true)
 	must(0, backend.Topic("news").Publish(ctx, "for ann"))
-	pending := backend.Post(host.Draft{To: "hyperty://localhost/ann", Value: "for ann"})
+	pending := backend.Post(host.Draft{To: d.runtime.Address(), Value: "for ann"})
 	d.router.PointAt(s.nodes[1].URL())
 	d.comeBack("bob", false)
 	_, err := pending.Wait(ctx)
