@@ -20,7 +20,7 @@ func (c *Config) flagMistakes() (all []string) {
 	}
 	for i, server := range c.ICEServers {
 		add(fmt.Sprintf("--ice: the URL of server %d", i+1), mistakes.InItem(strings.Join(server.URLs, "")))
-		add(fmt.Sprintf("--ice: the secret of server %d", i+1), mistakes.InSecret(server.Credential))
+		add(fmt.Sprintf("--ice: the password of server %d", i+1), mistakes.InSecret(server.Credential))
 	}
 	if c.Cluster != nil {
 		add("--cluster-secret", mistakes.InSecret(c.Cluster.Secret))

@@ -127,7 +127,7 @@ func TestEverySecretWarnsOfAReference(t *testing.T) {
 		"--cluster-old-secret looks": {
 			DataDir: t.TempDir(), Cluster: &Cluster{Members: members, Listen: members[0], Secret: secret, OldSecret: path},
 		},
-		"--ice: the secret of server 1 looks": {
+		"--ice: the password of server 1 looks": {
 			ICEServers: []node.ICEServer{{URLs: []string{"turn:127.0.0.1:1"}, Credential: "$TURN"}},
 		},
 		"--nats: the password or token in URL 1 looks": {NATS: &NATS{URLs: []string{"u:$PASSWORD@127.0.0.1:1"}}},
