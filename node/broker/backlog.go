@@ -61,10 +61,10 @@ func (bl *backlog) enqueue(d *Delivery) {
 	d.since = q.lastNumber
 	if old := bl.withLastValue(d.Message); old != nil {
 		d.number = old.number
-		if old.blocked == nil { // the hint saves insert a search for the position
-			bl.listOf(old.group).level(old.Message.Priority()).recent = old
-		} else {
+		if old.blocked != nil { // the hint saves insert a search for the position
 			old.blocked.blocked.level(old.Message.Priority()).recent = old
+		} else if old.backoff == nil {
+			bl.listOf(old.group).level(old.Message.Priority()).recent = old
 		}
 		bl.evict(old, drops.Replaced)
 	}
@@ -92,6 +92,11 @@ func (bl *backlog) enqueuePagedOut(desc *descriptor) {
 func (bl *backlog) add(d *Delivery) {
 	bl.link(d)
 	bl.tally(d.Message, 1)
+	bl.indexLastValue(d)
+}
+
+// indexLastValue lets a newer value replace a waiting message.
+func (bl *backlog) indexLastValue(d *Delivery) {
 	if v := bl.q.options.lastValueOf(d.Message); v != "" {
 		if bl.latest == nil {
 			bl.latest = map[string]*Delivery{}
@@ -331,6 +336,7 @@ func (bl *backlog) evict(d *Delivery, why drops.Reason) {
 func (bl *backlog) backOff(d *Delivery, pause time.Duration) {
 	bl.backoff.insert(d)
 	bl.tally(d.Message, 1)
+	bl.indexLastValue(d)
 	d.backoff = time.AfterFunc(pause, func() {
 		bl.q.mu.Lock()
 		defer bl.q.mu.Unlock()

@@ -124,7 +124,7 @@ type Settings struct {
 	// Attempts is the number of failed deliveries after which a message becomes a dead letter. 0 means no limit.
 	Attempts int
 	// Rest is the redelivery backoff after a message's third failure. It doubles with each further failure, up to 100
-	// times Rest. 0 means immediate redelivery. Messages with a group or a last-value key have no backoff.
+	// times Rest. 0 means immediate redelivery. A message with a group pauses its whole group.
 	Rest time.Duration
 	// DeadLetter is the address that receives dead letters. If it is zero, they are dropped.
 	DeadLetter address.Destination
@@ -191,8 +191,10 @@ type ConsumerOptions struct {
 	NoLocal   bool      // messages from Origin stay in the queue for other consumers
 	Browse    bool      // deliver each waiting message once, and leave it in the queue
 	NoBackoff bool      // messages that the consumer returns skip the backoff, and so keep their order
-	Guard     Guard     // checked before each delivery; nil checks nothing
-	Flusher   Flusher   // may be nil
+	// PausesItself says that the consumer holds a failed message with a group or a last-value key for its pause.
+	PausesItself bool
+	Guard        Guard   // checked before each delivery; nil checks nothing
+	Flusher      Flusher // may be nil
 
 	// GroupLimit is how many unsettled messages of one group the consumer may hold; fewer if they are large. The
 	// group's other messages wait in the queue, and later messages overtake them. 0 keeps the order of the whole queue.

@@ -72,7 +72,10 @@ func (c *consumer) Resume(r Receiver) {
 }
 
 // Close implements Consumer.
-func (c *consumer) Close() {
+func (c *consumer) Close() { c.close(nil) }
+
+// close removes the consumer. blame may be nil.
+func (c *consumer) close(blame func(*Delivery) Blame) {
 	q := c.queue
 	q.mu.Lock()
 	if c.closed {
@@ -83,11 +86,13 @@ func (c *consumer) Close() {
 	defer q.resources.journal.Release()
 	q.consumers.remove(c)
 	held := c.held.appendTo(nil)
-	tried := slices.IndexFunc(held, (*Delivery).WasSeen)
+	if blame == nil {
+		blame = blameFirstSeen(held)
+	}
 	var dead []*deadLetter
-	for i, d := range slices.Backward(held) {
+	for _, d := range slices.Backward(held) {
 		q.unacked.takeBack(d)
-		letter := q.unacked.requeue(d, c, i == tried)
+		letter := q.unacked.requeue(d, c, blame(d))
 		if letter != nil {
 			dead = append(dead, letter)
 		}
@@ -103,6 +108,32 @@ func (c *consumer) Close() {
 		letter.move()
 	}
 	q.deleteIfOrphaned()
+}
+
+// Retire stops the deliveries to a consumer that will close once it has settled what it holds. Unlike Suspend, it keeps
+// other consumers from the groups of those messages. Call it again when the consumer holds fewer.
+func Retire(retiring Consumer) {
+	c, isLocal := retiring.(*consumer)
+	if !isLocal {
+		retiring.Suspend()
+		return
+	}
+	q := c.queue
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	kept := map[uint32]bool{}
+	for _, d := range c.held.appendTo(nil) {
+		if d.Message.Group != "" {
+			kept[groupOf(d.Message.Group)] = true
+		}
+	}
+	if len(kept) == 0 {
+		c.suspended = true
+		q.consumers.detach(c)
+	} else {
+		q.consumers.release(c, kept)
+	}
+	q.dispatcher.update()
 }
 
 // A Revoker is a Consumer whose credit can be taken back.

@@ -118,12 +118,17 @@ func (cs *consumerSet) detach(c *consumer) {
 		return
 	}
 	cs.attached = slices.Delete(cs.attached, i, i+1)
-	cs.spend(c, c.credit)
 	if c.scan != nil {
 		cs.scans = slices.DeleteFunc(cs.scans, func(s *scan) bool { return s == c.scan })
 		c.scan.restart()
 	}
-	cs.q.dispatcher.releaseGroups(c)
+	cs.release(c, nil)
+}
+
+// release is the part of detach that frees a consumer's credit and groups, except the groups in the kept buckets.
+func (cs *consumerSet) release(c *consumer, kept map[uint32]bool) {
+	cs.spend(c, c.credit)
+	cs.q.dispatcher.releaseGroups(c, kept)
 	cs.q.backlog.restoreAside(c)
 	for d := c.blocked.last(); d != nil; d = c.blocked.last() {
 		cs.q.backlog.unlink(d)

@@ -169,10 +169,10 @@ func (dp *dispatcher) groupConsumer(d *Delivery) *consumer {
 }
 
 // releaseGroups unassigns a consumer's message groups, so that other consumers can take them.
-func (dp *dispatcher) releaseGroups(c *consumer) {
+func (dp *dispatcher) releaseGroups(c *consumer, kept map[uint32]bool) {
 	released := false
 	for bucket, holders := range dp.groups {
-		if i := slices.Index(holders, c); i >= 0 {
+		if i := slices.Index(holders, c); i >= 0 && !kept[bucket] {
 			released = true
 			dp.groups[bucket] = slices.Delete(holders, i, i+1)
 			if len(holders) == 1 {

@@ -1,18 +1,23 @@
 package broker
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // maxGroupBytes is the size of a group's unsettled messages at which a consumer with a GroupLimit gets no more messages
 // of that group.
 const maxGroupBytes = 1 << 20
 
 // A heldGroup is the state of one message group at a consumer that limits groups. It exists while the consumer holds
-// messages of the group, or some are set aside for it. The queue's lock guards it.
+// messages of the group, or some are set aside for it. A paused group has one at any consumer. The queue's lock guards
+// it.
 type heldGroup struct {
 	consumer        *consumer
 	key             string
 	held, heldBytes int
-	retries         int // the held messages that have failed before
+	retries         int         // the held messages that have failed before
+	pause           *time.Timer // runs while the group waits after a failure
 	// aside has the messages that dispatch skipped because the group was at its limit, with placeholders for pages.
 	// They precede all other waiting messages of the group.
 	aside      priorityList
@@ -30,10 +35,15 @@ func (m *Message) OrderKey() string {
 
 // groupKey returns the group whose limit a message counts against, if any.
 func (o *ConsumerOptions) groupKey(m *Message) string {
-	switch {
-	case o.GroupLimit <= 0 && !o.RetriesAlone:
+	if o.GroupLimit <= 0 && !o.RetriesAlone {
 		return ""
-	case o.GroupsLastValues:
+	}
+	return o.orderKey(m)
+}
+
+// orderKey returns the key of a message's heldGroup, whether the consumer limits groups or not.
+func (o *ConsumerOptions) orderKey(m *Message) string {
+	if o.GroupsLastValues {
 		return m.OrderKey()
 	}
 	return m.Group
@@ -46,6 +56,15 @@ func (c *consumer) countHeld(d *Delivery, sign int) {
 	if key == "" {
 		return
 	}
+	g := c.group(key)
+	g.held += sign
+	g.heldBytes += sign * d.charge.size
+	g.retries += sign * int(bit(d.Attempt > 1))
+	g.forgetIfEmpty()
+}
+
+// group finds or creates the state of a group.
+func (c *consumer) group(key string) *heldGroup {
 	g := c.groups[key]
 	if g == nil {
 		if c.groups == nil {
@@ -54,24 +73,39 @@ func (c *consumer) countHeld(d *Delivery, sign int) {
 		g = &heldGroup{consumer: c, key: key}
 		c.groups[key] = g
 	}
-	g.held += sign
-	g.heldBytes += sign * d.charge.size
-	g.retries += sign * int(bit(d.Attempt > 1))
-	g.forgetIfEmpty()
+	return g
+}
+
+// pauseGroup gives the consumer no message of a group for some time, unless the group is paused already.
+func (c *consumer) pauseGroup(key string, pause time.Duration) {
+	g := c.group(key)
+	if g.pause != nil {
+		return
+	}
+	g.pause = time.AfterFunc(pause, func() {
+		c.queue.mu.Lock()
+		defer c.queue.mu.Unlock()
+		g.pause = nil
+		g.forgetIfEmpty()
+		c.queue.dispatcher.update()
+	})
 }
 
 func (g *heldGroup) forgetIfEmpty() {
-	if g.held+g.aside.count == 0 {
+	if g.held+g.aside.count == 0 && g.pause == nil {
 		delete(g.consumer.groups, g.key)
 	}
 }
 
-// atLimit reports whether the consumer must settle one of the group's messages before it gets another. Unsettled
-// messages cannot be paged out, so the consumer's groups share the queue's window as a size limit.
+// atLimit reports whether the consumer must settle one of the group's messages, or wait for a pause, before it gets
+// another. Unsettled messages cannot be paged out, so the consumer's groups share the queue's window as a size limit.
 func (g *heldGroup) atLimit() bool {
 	c := g.consumer
-	if g.retries > 0 || c.options.GroupLimit <= 0 {
-		return g.retries > 0
+	if g.retries > 0 || g.pause != nil {
+		return true
+	}
+	if c.options.GroupLimit <= 0 {
+		return false
 	}
 	share := min(c.queue.pager.fullWindow()/max(len(c.groups), 4), maxGroupBytes)
 	return g.held > 0 && (g.held >= c.options.GroupLimit || g.heldBytes >= share)
@@ -92,7 +126,7 @@ func (g *heldGroup) wantedPage() *Delivery {
 
 // blockingGroup returns the message's group if the message must be set aside, and otherwise nil.
 func (c *consumer) blockingGroup(d *Delivery) *heldGroup {
-	if g := c.groups[c.options.groupKey(d.Message)]; g != nil && (g.aside.count > 0 || g.atLimit()) {
+	if g := c.groups[c.options.orderKey(d.Message)]; g != nil && (g.aside.count > 0 || g.atLimit()) {
 		return g
 	}
 	return nil
@@ -147,7 +181,7 @@ func (bl *backlog) countAside(d *Delivery, sign int) {
 func (bl *backlog) overtakenGroup(d *Delivery) *heldGroup {
 	for _, g := range bl.groups {
 		c := g.consumer
-		if c.options.groupKey(d.Message) != g.key || !precedesEndOf(d, g.aside.last()) || !c.wants(d) {
+		if c.options.orderKey(d.Message) != g.key || !precedesEndOf(d, g.aside.last()) || !c.wants(d) {
 			continue
 		}
 		if assigned := bl.q.dispatcher.groupConsumer(d); assigned == nil || assigned == c {

@@ -300,7 +300,7 @@ func (l *loader) fromDescriptor(desc *descriptor, m *Message, lent bool) *Delive
 	desc.usage.Release(desc.quotaSize - m.quotaSize()) // in case decoding has changed the message's size
 	return &Delivery{
 		Message: m, Matched: desc.matched, Attempt: desc.attempt, Again: desc.again, Giver: q, number: desc.number,
-		since:  desc.since,
+		since: desc.since, suspicion: desc.suspicion,
 		charge: paid, stored: new(desc.storedDelivery), decliners: desc.decliners,
 	}
 }

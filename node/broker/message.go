@@ -92,6 +92,8 @@ type Delivery struct {
 	Attempt int
 	// Again is the redelivered flag: a consumer may have received the message before.
 	Again bool
+	// suspicion is described at Suspicion.
+	suspicion uint8
 	// minBackoff is the minimum redelivery backoff in milliseconds; see ReturnAfter.
 	minBackoff atomic.Uint32
 	// Giver is the source of the delivery, and receives its outcome.

@@ -31,6 +31,7 @@ type descriptor struct {
 	deliverAt         int64 // Unix milliseconds; 0 for none
 	readySecond       int64 // Message.readySince in seconds, which change less often
 	again, retained   bool
+	suspicion         uint8
 }
 
 // A class holds the pointer fields of a descriptor. Most descriptors of a page share one class.
@@ -46,7 +47,7 @@ func descriptorOf(d *Delivery) descriptor {
 	desc := descriptor{
 		class: class{d.charge.limits, d.charge.usage, d.Matched, d.decliners}, storedDelivery: *d.stored,
 		number: d.number, since: d.since, attempt: d.Attempt, priority: m.Priority(), size: d.charge.size,
-		again: d.Again, retained: m.Stored, readySecond: m.readySince() / 1000,
+		again: d.Again, retained: m.Stored, readySecond: m.readySince() / 1000, suspicion: d.suspicion,
 	}
 	if desc.usage != nil {
 		desc.quotaSize = m.quotaSize()
@@ -99,7 +100,8 @@ func (p *page) row(desc *descriptor) row {
 		int64(desc.number), int64(desc.entry.ID), int64(desc.content.ID), int64(desc.size),
 		int64(desc.content.Size) - int64(desc.size), desc.expires, desc.deliverAt, int64(desc.quotaSize), int64(i),
 		int64(desc.entry.Size), int64(desc.since - desc.number),
-		int64(desc.attempt), int64(desc.priority)<<3 | bit(desc.again)<<2 | bit(desc.shared)<<1 | bit(desc.retained),
+		int64(desc.attempt)<<3 | int64(desc.suspicion),
+		int64(desc.priority)<<3 | bit(desc.again)<<2 | bit(desc.shared)<<1 | bit(desc.retained),
 		desc.readySecond,
 	}
 }
@@ -112,8 +114,9 @@ func (p *page) descriptor(r *row) descriptor {
 			content: journal.Ref{ID: uint64(r[2]), Size: uint32(r[3] + r[4])},
 			shared:  r[12]&2 != 0,
 		},
-		size: int(r[3]), expires: r[5], deliverAt: r[6], quotaSize: int(r[7]), attempt: int(r[11]),
+		size: int(r[3]), expires: r[5], deliverAt: r[6], quotaSize: int(r[7]), attempt: int(r[11] >> 3),
 		priority: int(r[12] >> 3), again: r[12]&4 != 0, retained: r[12]&1 != 0, readySecond: r[13],
+		suspicion: uint8(r[11] & MaxSuspicion),
 	}
 }
 

@@ -18,6 +18,15 @@ func (u *unacked) count() int { return u.held }
 
 // assign delivers a message without using credit.
 func (u *unacked) assign(d *Delivery, c *consumer) {
+	u.hold(d, c)
+	c.receiver.Deliver(d)
+	if c.options.Flusher != nil {
+		u.q.offering.flushLater(c.options.Flusher)
+	}
+}
+
+// hold makes a consumer the holder of a message.
+func (u *unacked) hold(d *Delivery, c *consumer) {
 	d.consumer = c
 	recordDelivery(u.q, d, 0) // after a crash the message is marked as redelivered, but keeps this attempt
 	d.Attempt++
@@ -25,10 +34,6 @@ func (u *unacked) assign(d *Delivery, c *consumer) {
 	c.countHeld(d, 1)
 	u.held++
 	u.q.gaps.taken(d.number)
-	c.receiver.Deliver(d)
-	if c.options.Flusher != nil {
-		u.q.offering.flushLater(c.options.Flusher)
-	}
 }
 
 // settle ends a delivery, if a consumer still holds it. It returns the dead letter that results, if any.
@@ -38,15 +43,22 @@ func (u *unacked) settle(d *Delivery, how Outcome) *deadLetter {
 		return nil
 	}
 	u.takeBack(d)
-	switch how {
-	case Returned:
-		return u.requeue(d, c, d.seen.Load())
-	case Rejected:
+	switch {
+	case how == Returned && d.seen.Load():
+		return u.requeue(d, c, Blamed)
+	case how == Returned:
+		return u.requeue(d, c, NoBlame)
+	case how == Rejected:
 		return u.q.failed.add(d)
 	}
+	u.accept(d)
+	return nil
+}
+
+// accept removes a message that is in none of the queue's lists.
+func (u *unacked) accept(d *Delivery) {
 	u.q.capacity.release(d)
 	u.q.resources.acknowledged.Add(1)
-	return nil
 }
 
 // takeBack takes a delivery from the consumer that holds it.
@@ -58,8 +70,9 @@ func (u *unacked) takeBack(d *Delivery) {
 }
 
 // requeue puts a message back at its position in the queue. If the message has no attempts left, requeue returns the
-// resulting dead letter, if any. tried says whether this delivery counts as an attempt.
-func (u *unacked) requeue(d *Delivery, from *consumer, tried bool) *deadLetter {
+// resulting dead letter, if any.
+func (u *unacked) requeue(d *Delivery, from *consumer, blame Blame) *deadLetter {
+	tried := blame == Blamed
 	q := u.q
 	settings := &d.charge.limits.settings
 	attempt := d.Attempt // d.Attempt must not change, because the previous consumer may still read it
@@ -78,14 +91,23 @@ func (u *unacked) requeue(d *Delivery, from *consumer, tried bool) *deadLetter {
 	if d.WasDeclined() && !from.closed {
 		from.exclude(next)
 	}
-	pause := max(u.backoffOf(d.Message, attempt, settings.Rest), time.Duration(d.minBackoff.Load())*time.Millisecond)
-	if tried && pause > 0 && !from.options.NoBackoff {
+	if blame == Suspected {
+		next.suspicion = min(next.suspicion+1, MaxSuspicion)
+	}
+	pause := time.Duration(0)
+	if tried && !from.options.NoBackoff && !(from.options.PausesItself && q.options.ordered(d.Message)) {
+		pause = max(backoffOf(attempt, settings.Rest), time.Duration(d.minBackoff.Load())*time.Millisecond)
+	}
+	if pause > 0 && d.Message.Group == "" {
 		recordDelivery(q, next, pause)
 		q.backlog.backOff(next, pause)
-	} else {
-		recordDelivery(q, next, 0)
-		q.backlog.add(next)
+		return nil
 	}
+	if pause > 0 && !from.closed { // later messages of the group would overtake one in backoff
+		from.pauseGroup(d.Message.Group, pause)
+	}
+	recordDelivery(q, next, 0)
+	q.backlog.add(next)
 	return nil
 }
 
@@ -94,6 +116,7 @@ func (u *unacked) renew(d *Delivery) *Delivery {
 	next := &Delivery{
 		Message: d.Message, Matched: d.Matched, Attempt: d.Attempt, Again: d.Again || d.seen.Load(), Giver: u.q,
 		number: d.number, since: d.since, charge: d.charge, decliners: d.decliners, stored: d.stored,
+		suspicion: d.suspicion,
 	}
 	d.charge = charge{}
 	return next
@@ -103,10 +126,9 @@ func (u *unacked) renew(d *Delivery) *Delivery {
 const maxBackoff = 100
 
 // backoffOf returns the pause before a redelivery. The pause starts at the third failure and then doubles, so that a
-// short outage causes no dead letters. A message with a group or a last-value key has no pause, because later messages
-// would overtake it.
-func (u *unacked) backoffOf(m *Message, tries int, first time.Duration) time.Duration {
-	if tries < 3 || first <= 0 || u.q.options.ordered(m) {
+// short outage causes no dead letters.
+func backoffOf(tries int, first time.Duration) time.Duration {
+	if tries < 3 || first <= 0 {
 		return 0
 	}
 	return first * time.Duration(min(1<<min(tries-3, 16), maxBackoff))

@@ -86,7 +86,8 @@ func newDispatcher(h *hook, ended context.CancelFunc) *dispatcher {
 // consume adds a source. It must be called before run.
 func (dp *dispatcher) consume(queue broker.Queue) (err error) {
 	s := &source{dispatcher: dp}
-	s.consumer, err = queue.Consume(s, broker.ConsumerOptions{GroupLimit: maxOfGroup, GroupsLastValues: true})
+	options := broker.ConsumerOptions{GroupLimit: maxOfGroup, GroupsLastValues: true, PausesItself: true}
+	s.consumer, err = queue.Consume(s, options)
 	if err == nil {
 		dp.sources = append(dp.sources, s)
 	}

@@ -1,0 +1,91 @@
+package broker
+
+import "weak"
+
+// A Claim identifies a message that a consumer has lost, although its handler may still finish. It keeps neither the
+// message nor its queue in memory. The zero Claim matches nothing.
+type Claim struct {
+	queue             weak.Pointer[queue]
+	number, since     uint64
+	priority, attempt int
+}
+
+// ClaimOf returns the claim to a delivery that is not yet settled.
+func ClaimOf(d *Delivery) Claim {
+	q, isLocal := d.Giver.(*queue)
+	if !isLocal {
+		return Claim{}
+	}
+	return Claim{weak.Make(q), d.number, d.since, d.Message.Priority(), d.Attempt}
+}
+
+// Accept acknowledges the message if it is still in its queue, even if another consumer holds it.
+func (cl Claim) Accept() {
+	q := cl.queue.Value()
+	if q == nil {
+		return
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if d := cl.waiting(q); d != nil {
+		q.backlog.take(d)
+		q.unacked.accept(d)
+	} else if d := cl.held(q); d != nil {
+		q.unacked.settle(d, Accepted)
+	}
+	q.loader.settled()
+	q.dispatcher.update()
+}
+
+// Resume gives the message to a new consumer of its queue, in place of the one that lost it. It uses no credit, and
+// does not call the receiver. It returns nil unless the message is waiting.
+func (cl Claim) Resume(successor Consumer) *Delivery {
+	c, isLocal := successor.(*consumer)
+	if !isLocal || cl.queue.Value() != c.queue {
+		return nil
+	}
+	q := c.queue
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	d := cl.waiting(q)
+	if d == nil || c.closed {
+		return nil
+	}
+	q.backlog.take(d)
+	d.Attempt = cl.attempt - 1 // it is still the same attempt
+	d.suspicion = 0
+	d.Seen()
+	q.unacked.hold(d, c)
+	return d
+}
+
+// waiting finds the message in the backlog. The queue's lock is held, and may be released to read from the disk.
+func (cl Claim) waiting(q *queue) *Delivery {
+	var at Position
+	for priority := range at {
+		at[priority] = q.lastNumber
+	}
+	at[cl.priority] = cl.number - 1
+	d, _ := at.read(q, &ConsumerOptions{}, cl.number) // fails only if the journal has stopped
+	if !cl.matches(d) {
+		return nil
+	}
+	return d
+}
+
+func (cl Claim) held(q *queue) *Delivery {
+	for c := range q.consumers.all() {
+		if c.held.count == 0 {
+			continue
+		}
+		if d := c.held.level(cl.priority).after(cl.number - 1); cl.matches(d) {
+			return d
+		}
+	}
+	return nil
+}
+
+// matches also compares since, because a newer last value takes over the number.
+func (cl Claim) matches(d *Delivery) bool {
+	return d != nil && d.number == cl.number && d.since == cl.since
+}
