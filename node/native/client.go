@@ -35,6 +35,8 @@ type client struct {
 	departed    bool          // the grace period is over, so only parked consumers remain
 	replaced    bool          // another run seems to have connected, so only a request of this run ends the absence
 	recheck     *recheck
+
+	isolating atomic.Pointer[sessionSender] // the consumer that has sent a suspect, if any
 }
 
 // currentLogin holds a client's latest login, so that the guards of its consumers keep working after a reconnect.

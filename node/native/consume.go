@@ -36,6 +36,7 @@ func (r *request) consume() (answer message.DestinationAnswer, err error) {
 		return answer, err
 	}
 	answer = message.DestinationAnswer{At: cons.at, Epoch: cons.epoch, Lease: absenceGrace.Milliseconds()}
+	answer.KeepsJobs = cons.hasJobs()
 	cons.followScope()
 	if cons.passive {
 		answer.Age = cons.lease.age().Milliseconds()
@@ -88,7 +89,7 @@ func (r *request) startConsumer(
 		service: r.service, client: c, to: r.To, lane: lane, at: from.Destination.String(), epoch: newEpoch(),
 		window: min(cmp.Or(max(r.Credit, 0), defaultWindow), maxWindow), guard: guard,
 		address: to, passive: r.Passive, ofTopic: from.Routing == address.Multicast, lease: newLease(),
-		observes: r.Observe,
+		observes: r.Observe, survived: r.Epoch != 0,
 	}
 	cons.transit = transit{budget: r.service.Budget, ofTopic: cons.ofTopic, inLane: inLane}
 	if cons.release, err = r.login.Subscribe(c.subscriptions()); err != nil {
@@ -120,6 +121,9 @@ func (r *request) startConsumer(
 	}
 	c.lanes.take(r.service.Budget)
 	c.consumers[r.To] = cons
+	if cons.hasJobs() {
+		r.resumeJobs(cons)
+	}
 	cons.sender().grant()
 	if cons.feed != nil {
 		cons.feed.start(r.Socket) // after the grant, so that the first packet has retained messages

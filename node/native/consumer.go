@@ -23,7 +23,7 @@ type consumer struct {
 	durable bool
 	shared  bool        // other clients consume from the queue as well
 	plain   bool        // its subscription is on this node and ends with it, so it is parked while its client is away
-	closing atomic.Bool // the consumer only waits for its last delivery to be settled
+	closing atomic.Bool // the consumer only waits for its last deliveries to be settled
 	recalls bool        // when a delivery fails, the later ones of its group are taken back
 	passive bool        // see message.DestinationRequest
 	ofTopic bool
@@ -38,6 +38,10 @@ type consumer struct {
 	// An observer's subscription is always a cache, like a parked one, so that it holds up nobody.
 	observes bool
 
+	survived    bool            // the same run had a consumer here that the node has given up
+	company     company         // set when the client is lost
+	interrupted map[uint64]bool // set when the client leaves: the deliveries that it has begun
+
 	// One of these is set.
 	session *sessionSender
 	feed    *feedSender
@@ -50,8 +54,8 @@ type sender interface {
 	broker.Receiver
 	// grant gives the broker credit for as many deliveries as the client has room for.
 	grant()
-	// settle accepts a delivery if the client handled it, and otherwise returns it for redelivery.
-	settle(n uint64, handled bool, reason string)
+	// settle ends a delivery. reason says why its handler has failed.
+	settle(n uint64, how broker.Outcome, reason string)
 	// assumeReceipts accepts the sent deliveries of a consumer that its client closes, unless each needs a request.
 	assumeReceipts()
 	// pause says that the client is away.
@@ -74,10 +78,17 @@ func (cons *consumer) end() {
 	if cons.parked != nil {
 		cons.parked.expiry.stop()
 	}
-	cons.source.Suspend()
-	cons.sender().stop()
-	cons.source.Close()
-	cons.release()
+	defer cons.release()
+	if !cons.hasJobs() {
+		cons.source.Suspend()
+		cons.sender().stop()
+		cons.source.Close()
+		return
+	}
+	broker.Retire(cons.source) // after Suspend, later messages of a group could overtake those that are held
+	blames := cons.judgeJobs()
+	cons.session.stop()
+	broker.CloseWithBlame(cons.source, func(d *broker.Delivery) broker.Blame { return blames[d] })
 }
 
 // Ended implements broker.EndReceiver. The client learns the cause when it renews the consumer.
@@ -100,7 +111,31 @@ func (cons *consumer) acknowledge(r *message.DestinationRequest) {
 	case r.Revision != 0 && losses != nil:
 		losses.Told(r.Revision)
 	default:
-		cons.sender().settle(r.Delivery, r.Do == "accept", r.Reason)
+		cons.company = noJobs // the client lives on
+		cons.sender().settle(r.Delivery, outcomeOf(r), r.Reason)
+	}
+}
+
+func outcomeOf(r *message.DestinationRequest) broker.Outcome {
+	switch {
+	case r.Do == "accept":
+		return broker.Accepted
+	case r.Final:
+		return broker.Rejected
+	}
+	return broker.Returned
+}
+
+// fail settles a delivery whose handler has failed, and returns the later ones of its group.
+func fail(d *broker.Delivery, how broker.Outcome, reason string, followers []*broker.Delivery) {
+	d.Explain(reason)
+	if how == broker.Rejected {
+		d.Reject()
+	} else {
+		d.Return(true)
+	}
+	for _, follower := range followers {
+		follower.Return(false)
 	}
 }
 

@@ -163,8 +163,8 @@ func (s *feedSender) follow(socketMode string, p *message.FeedProgress) {
 }
 
 // settle implements sender. The later deliveries of a returned one's group are taken back, and the client skips them.
-func (s *feedSender) settle(n uint64, handled bool, reason string) {
-	if handled {
+func (s *feedSender) settle(n uint64, how broker.Outcome, reason string) {
+	if how == broker.Accepted {
 		s.progress(&message.FeedProgress{Handled: n})
 		return
 	}
@@ -174,11 +174,8 @@ func (s *feedSender) settle(n uint64, handled bool, reason string) {
 	s.revokeCredit()
 	earlier, returned := s.takeReturned(n)
 	broker.AcceptAll(earlier)
-	for i, d := range returned {
-		if i == 0 {
-			d.Explain(reason)
-		}
-		d.Return(i == 0)
+	if len(returned) > 0 {
+		fail(returned[0], how, reason, returned[1:])
 	}
 }
 

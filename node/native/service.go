@@ -67,14 +67,15 @@ type Service struct {
 	subscriptions broker.SubscriptionAdmin // the Broker; nil if it is not one
 	listings      paging.Cache
 
-	tasks   serial.Queues // one for each client, and one more for each peer node that it uses
-	sends   deduplicator
-	ids     *requestIDs // nil on a node without a journal
-	start   sync.Once   // sets ids and the Broker's other interfaces
-	order   sendOrder
-	epoch   atomic.Uint64 // see runEpoch
-	mu      sync.Mutex
-	clients map[address.Address]*client // by runtime
+	tasks    serial.Queues // one for each client, and one more for each peer node that it uses
+	sends    deduplicator
+	lostJobs lostJobs
+	ids      *requestIDs // nil on a node without a journal
+	start    sync.Once   // sets ids and the Broker's other interfaces
+	order    sendOrder
+	epoch    atomic.Uint64 // see runEpoch
+	mu       sync.Mutex
+	clients  map[address.Address]*client // by runtime
 }
 
 // Handle serves a request after the earlier requests of the same client. It does not wait, and other clients do not
@@ -111,7 +112,9 @@ func (s *Service) Handle(from string, value []byte, reply func(code uint64, answ
 			r.body = bytes.Clone(body) // the budget counts only the body, so it must not pin a larger buffer
 		}
 	}
-	if r.releases() && r.size <= requestOverhead+6*min(len(r.Reason), broker.MaxReason) { // JSON may escape the reason
+	// JSON may escape the reason, and a delivery's number has up to 16 digits.
+	usualSize := requestOverhead + 6*min(len(r.Reason), broker.MaxReason) + 17*min(len(r.Running), maxWindow)
+	if r.releases() && r.size <= usualSize {
 		s.schedule(runtime, r.serve) // never refused, or the client would hold its messages forever
 	} else if err := r.enqueue(runtime.String(), r.serve); err != nil {
 		r.refuse(err)
@@ -187,6 +190,8 @@ type plainRequest struct {
 	Progress  any `json:"progress"`
 	Confirms  any `json:"confirms"`
 	Revision  any `json:"revision"`
+	Running   any `json:"running"`
+	Final     any `json:"final"`
 }
 
 // withDestination resolves the request's destination and calls task. A request for another node waits in a separate
@@ -352,13 +357,19 @@ func (r *request) own(c *client, d address.Destination) error {
 // release serves accept, return, close and leave. It is no error if the consumer is gone already.
 func (r *request) release() {
 	c := r.service.client(r.runtime)
+	r.acceptLate()
 	if c == nil {
 		return
 	}
 	switch cons := c.consumers[r.To]; {
 	case r.Do == "leave":
 		if r.Life == "" || r.Life == c.runID { // a late leave must not end the client's next run
+			var interrupted map[uint64]bool
+			if r.Running != nil {
+				interrupted = setOf(r.Running)
+			}
 			for _, closed := range c.consumers {
+				closed.interrupted = interrupted
 				closed.sender().assumeReceipts()
 			}
 			r.service.leave(c)

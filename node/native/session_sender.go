@@ -16,15 +16,16 @@ type sessionSender struct {
 	receipts receiptMode
 	pull     *pull // replaces window for another node's consumer
 
-	mu       sync.Mutex
-	number   uint64 // of the last delivery
-	pending  map[uint64]*broker.Delivery
-	unsent   []uint64    // the pending deliveries that have not been sent, in order
-	sent     workload    // the pending deliveries that have been sent
-	credit   int         // granted to the broker and not yet used; ignored with pull
-	granting bool        // a call of grant waits in the client's task queue
-	stalled  *time.Timer // retries the unsent deliveries when there was no room for them
-	outage   outage
+	mu        sync.Mutex
+	number    uint64 // of the last delivery
+	pending   map[uint64]*broker.Delivery
+	unsent    []uint64    // the pending deliveries that have not been sent, in order
+	sent      workload    // the pending deliveries that have been sent
+	credit    int         // granted to the broker and not yet used; ignored with pull
+	granting  bool        // a call of grant waits in the client's task queue
+	stalled   *time.Timer // retries the unsent deliveries when there was no room for them
+	outage    outage
+	isolation isolation
 }
 
 func newSessionSender(cons *consumer) *sessionSender {
@@ -77,6 +78,8 @@ func (s *sessionSender) stop() {
 	// Callbacks in the runtime may keep the sender alive for a long time.
 	s.pending = nil
 	s.unsent = nil
+	s.isolation.stopTimer()
+	s.cons.client.isolating.CompareAndSwap(s, nil)
 }
 
 // Ended implements broker.Receiver.
@@ -126,6 +129,13 @@ func (s *sessionSender) send() {
 		if s.pull == nil && full && !s.sent.hasIdleHandler() {
 			return
 		}
+		waits := s.isolates(d)
+		if waits {
+			return
+		}
+		if s.suspicionOf(d) > 0 {
+			s.isolation.suspect = n
+		}
 		posted := s.transmit(transmission{number: n, follows: s.follows(d.Message)}, d)
 		if !posted {
 			s.retryLater()
@@ -159,11 +169,13 @@ func (s *sessionSender) retry() {
 
 // sentDelivery returns a delivery that the client has and has not settled, or nil. mu is held.
 func (s *sessionSender) sentDelivery(n uint64) *broker.Delivery {
-	if len(s.unsent) > 0 && n >= s.unsent[0] {
+	if len(s.unsent) > 0 && n >= s.unsent[0] && n <= s.number {
 		return nil
 	}
 	return s.pending[n]
 }
+
+func (s *sessionSender) sentCount() int { return len(s.pending) - len(s.unsent) }
 
 // take removes and returns a sent, unsettled delivery, or returns nil. It then sends the deliveries that have room.
 func (s *sessionSender) take(n uint64) *broker.Delivery {
@@ -175,33 +187,30 @@ func (s *sessionSender) take(n uint64) *broker.Delivery {
 	}
 	delete(s.pending, n)
 	s.sent.count(d.Message, -1)
+	s.noteSettled()
 	s.send()
 	return d
 }
 
 // settle implements sender.
-func (s *sessionSender) settle(n uint64, handled bool, reason string) {
+func (s *sessionSender) settle(n uint64, how broker.Outcome, reason string) {
 	s.cons.settling.Lock()
 	defer s.cons.settling.Unlock()
 	var followers []*broker.Delivery
-	if !handled {
+	if how != broker.Accepted {
 		followers = s.takeFollowers(n)
 	}
 	d := s.take(n)
 	if d == nil {
 		return
 	}
-	if handled {
+	if how == broker.Accepted {
 		d.Accept()
 	} else {
-		d.Explain(reason)
-		d.Return(true)
-		for _, follower := range followers {
-			follower.Return(false)
-		}
+		fail(d, how, reason, followers)
 	}
 	if s.cons.closing.Load() {
-		s.cons.client.drop(s.cons)
+		s.finishClosing()
 	} else {
 		s.grant()
 	}
@@ -233,27 +242,4 @@ func (s *sessionSender) resume(parked bool) {
 	s.credit = 0
 	s.mu.Unlock()
 	s.grant()
-}
-
-// keep starts closing the consumer: it stops new deliveries, and returns all pending ones except number n, which the
-// client is still processing. It reports whether that delivery is still pending.
-func (s *sessionSender) keep(n uint64) bool {
-	s.cons.closing.Store(true)
-	s.cons.source.Suspend()
-	s.mu.Lock()
-	rest := s.pending
-	s.pending = map[uint64]*broker.Delivery{}
-	s.unsent = nil
-	s.sent = workload{}
-	if kept := rest[n]; kept != nil {
-		s.pending[n] = kept
-		s.sent.count(kept.Message, 1)
-		delete(rest, n)
-	}
-	left := len(s.pending)
-	s.mu.Unlock()
-	for _, d := range rest {
-		d.Return(false)
-	}
-	return left > 0
 }

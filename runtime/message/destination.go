@@ -44,6 +44,12 @@ type DestinationRequest struct {
 	Reason   string `json:"reason,omitempty"`   // for return: why the handler failed
 	Properties
 
+	// Running, for consume, close and leave, has the deliveries whose handlers have begun and that are not settled. In
+	// a leave, an empty list says that there are none, and a missing one that the client cannot tell.
+	Running []uint64 `json:"running,omitzero"`
+	// Final, for return, makes the message a dead letter at once. Nodes up to 0.8.0 ignore it.
+	Final bool `json:"final,omitempty"`
+
 	// Concurrency, for consume, is how many handlers run at once. Above 1, other messages may overtake a slow group's.
 	// A client that sends it obeys DestinationDelivery.Follows. Nodes before 0.5.0 ignore it.
 	Concurrency int `json:"concurrency,omitempty"`
@@ -64,7 +70,7 @@ type DestinationRequest struct {
 	Delay    int64    `json:"delay,omitempty"`     // for SendExtended: ms before the message may be delivered
 	Selector string   `json:"selector,omitempty"`  // for ConsumeExtended and browse
 	Position []uint64 `json:"position,omitempty"`  // for browse: Position of the previous answer
-	Epoch    uint64   `json:"epoch,omitempty"`     // for flow: the consumer's epoch
+	Epoch    uint64   `json:"epoch,omitempty"`     // for flow and consume: the consumer's epoch
 	Run      uint64   `json:"nodeEpoch,omitempty"` // for send: refuse unless sends are answered with this epoch
 	Pull     *Pull    `json:"pull,omitempty"`
 	Flow     *Flow    `json:"flow,omitempty"`
@@ -125,6 +131,8 @@ type DestinationAnswer struct {
 	Revision uint64 `json:"revision,omitempty"`
 	// Missed says that no run of the client has confirmed a durable subscription's latest loss.
 	Missed bool `json:"missed,omitempty"`
+	// KeepsJobs, in the answer to consume, says that the node obeys DestinationRequest.Running.
+	KeepsJobs bool `json:"keepsJobs,omitempty"`
 	// Count is how many messages were purged or requeued, or for peek how many are waiting. For a Page, it
 	// is the number of rows on all pages.
 	Count int `json:"count,omitempty"`

@@ -1,0 +1,115 @@
+package native
+
+import (
+	"container/list"
+	"sync"
+	"time"
+
+	"github.com/hyroute/hyroute/node/broker"
+	"github.com/hyroute/hyroute/runtime/address"
+)
+
+const (
+	maxClaims = 16_384 // of all clients together
+	claimTime = time.Hour
+)
+
+// A claimKey names a delivery. Its number is unique, because each consumer begins at a random one.
+type claimKey struct {
+	runtime address.Address
+	user    string
+	number  uint64
+}
+
+type keptClaim struct {
+	broker.Claim
+	key     claimKey
+	expires time.Time
+}
+
+// lostJobs remembers the jobs that were taken from a silent client. It may only have been blocked or cut off, and may
+// still finish them. It is safe for concurrent use, and the zero value is ready.
+type lostJobs struct {
+	mu     sync.Mutex
+	byKey  map[claimKey]*list.Element
+	claims list.List // of keptClaim, oldest first
+	expiry *time.Timer
+}
+
+func (l *lostJobs) add(key claimKey, claim broker.Claim) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.byKey == nil {
+		l.byKey = map[claimKey]*list.Element{}
+		l.expiry = time.AfterFunc(claimTime, l.expire)
+	}
+	l.byKey[key] = l.claims.PushBack(keptClaim{claim, key, time.Now().Add(claimTime)})
+	if l.claims.Len() > maxClaims {
+		l.remove(l.claims.Front())
+	}
+}
+
+// take removes and returns a claim, or returns the zero Claim.
+func (l *lostJobs) take(key claimKey) broker.Claim {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	element := l.byKey[key]
+	if element == nil {
+		return broker.Claim{}
+	}
+	return l.remove(element)
+}
+
+func (l *lostJobs) remove(element *list.Element) broker.Claim {
+	kept := l.claims.Remove(element).(keptClaim)
+	delete(l.byKey, kept.key)
+	return kept.Claim
+}
+
+func (l *lostJobs) expire() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for l.claims.Len() > 0 {
+		left := time.Until(l.claims.Front().Value.(keptClaim).expires)
+		if left > 0 {
+			l.expiry.Reset(left)
+			return
+		}
+		l.remove(l.claims.Front())
+	}
+	l.byKey = nil
+}
+
+func (r *request) claimKey(number uint64) claimKey {
+	return claimKey{r.runtime, r.login.User().ID(), number}
+}
+
+// acceptLate serves an accept for a delivery that no consumer of the client holds any more.
+func (r *request) acceptLate() {
+	if r.Do == "accept" && r.Delivery != 0 && r.login != nil {
+		r.service.lostJobs.take(r.claimKey(r.Delivery)).Accept()
+	}
+}
+
+// resumeJobs gives a new consumer the jobs that its client still runs, unless other consumers have them. A claim that
+// fails is kept, because the client may still finish first.
+func (r *request) resumeJobs(cons *consumer) {
+	for _, number := range r.Running[:min(len(r.Running), maxWindow)] {
+		key := r.claimKey(number)
+		claim := r.service.lostJobs.take(key)
+		if d := claim.Resume(cons.source); d != nil {
+			cons.session.adopt(number, d)
+		} else if claim != (broker.Claim{}) {
+			r.service.lostJobs.add(key, claim)
+		}
+	}
+}
+
+// adopt takes over a delivery that an earlier consumer has sent.
+func (s *sessionSender) adopt(number uint64, d *broker.Delivery) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.cons.lease.startHolding()
+	s.pending[number] = d
+	s.sent.count(d.Message, 1)
+}
