@@ -35,10 +35,15 @@ func (d destination) consume(
 	return &Consumer{c}, nil
 }
 
-// Close stops consuming. Unhandled messages go to other consumers, and a running handler may finish its message. With
-// Concurrency, Close waits up to 5 s for all handlers but one; after that their messages are redelivered. A durable
-// subscription remains.
+// Close stops consuming. Unhandled messages go to other consumers, and running handlers keep theirs for as long as the
+// runtime lives. With Concurrency, Close waits up to 5 s for all handlers but one. A durable subscription remains.
 func (c *Consumer) Close(ctx context.Context) error { return publicError(c.consumer.Close(ctx, false)) }
+
+// CloseAndWait is Close, but waits until all handlers have returned and the node has their results. It fails if ctx
+// ends first, and the handlers then go on. A handler must not call it.
+func (c *Consumer) CloseAndWait(ctx context.Context) error {
+	return publicError(c.consumer.CloseAndWait(ctx))
+}
 
 // Forget is Close, and also deletes a durable subscription.
 func (c *Consumer) Forget(ctx context.Context) error { return publicError(c.consumer.Close(ctx, true)) }

@@ -13,6 +13,7 @@
  */
 export { connect, load, type ConnectOptions } from "./connect.ts";
 export { HyrouteError, type Code, type Warning } from "./base/errors.ts";
+export { PermanentError } from "./base/permanent-error.ts";
 /** For hyroute/cloudflare. @internal */
 export { StoredSession as _StoredSession } from "./stored-session.ts";
 /** For hyroute/react. @internal */
@@ -26,7 +27,7 @@ export type { Runtime } from "./runtime.ts";
 export type { Address, EndpointSchema, MessageAt, RoomSchema, Schema, ValidSchema } from "./api/schema.ts";
 export type { Explanation } from "./core/questions.ts";
 export type { Listener } from "./api/inbox.ts";
-export type { BrowsableQueue, BrowseOptions, PropertyValue } from "./layers/queues/destinations.ts";
+export type { BrowsableQueue, BrowseOptions, CloseOptions, PropertyValue } from "./layers/queues/destinations.ts";
 export type { Consumer, ConsumeOptions, Delivered, Handler, Properties, PublishOptions, Queue, Topic } from "./layers/queues/destinations.ts";
 export type { Message } from "./base/message.ts";
 export type { Restored } from "./storage/saved-session.ts";

@@ -27,14 +27,15 @@ type Client struct {
 	consuming     context.Context // ends when no more handlers may start
 	stopConsuming context.CancelFunc
 
-	work                     layer.Monitor // guards the following, and the running deliveries of all consumers
-	handlers, requests, acks int           // in progress
+	work                     layer.Monitor      // guards the following, and the running deliveries of all consumers
+	handlers, requests, acks int                // in progress
+	working                  map[*Consumer]bool // the consumers with unsettled deliveries
 	closed                   bool
 }
 
 // New returns a client, which opens its endpoint on first use.
 func New(port layer.Port) *Client {
-	cl := &Client{port: port}
+	cl := &Client{port: port, working: map[*Consumer]bool{}}
 	cl.consuming, cl.stopConsuming = context.WithCancel(context.Background())
 	cl.endpoint = sync.OnceValues(func() (layer.Endpoint, error) {
 		e, err := port.Open(port.Self().Runtime + "/destinations")
@@ -162,13 +163,16 @@ func (cl *Client) outgoing(request *message.DestinationRequest, body []byte) lay
 
 // acknowledge sends an accept or return request, and retries until it is delivered or the runtime stops. Retrying is
 // necessary because the node holds an unsettled delivery for as long as this runtime lives. The caller must have
-// incremented x.acks.
-func (cl *Client) acknowledge(m layer.Outgoing) {
+// incremented cl.acks. delivered runs with cl.work held.
+func (cl *Client) acknowledge(m layer.Outgoing, delivered func()) {
 	cl.port.Send(m, func(err error) {
 		if err == nil {
-			cl.work.Update(func() { cl.acks-- })
+			cl.work.Update(func() {
+				cl.acks--
+				delivered()
+			})
 		} else if code := layer.ErrorOf(err).Code; code != layer.Closed && code != layer.Superseded {
-			cl.port.After(retryDelay, func() { cl.acknowledge(m) })
+			cl.port.After(retryDelay, func() { cl.acknowledge(m, delivered) })
 		}
 	})
 }
@@ -210,11 +214,14 @@ func (cl *Client) Leave(ctx context.Context) {
 		return
 	}
 	if _, err := cl.endpoint(); err == nil {
-		request := &message.DestinationRequest{Do: "leave", Life: cl.port.Self().Run}
+		request := &message.DestinationRequest{Do: "leave", Life: cl.port.Self().Run, Running: cl.running()}
 		// If this fails, the node releases what the runtime holds once the runtime is gone.
 		_, _ = cl.port.Request(ctx, cl.outgoing(request, nil))()
 	}
 }
 
 // Stop ends all consumers.
-func (cl *Client) Stop(*layer.Error) { cl.stopConsuming() }
+func (cl *Client) Stop(*layer.Error) {
+	cl.stopConsuming()
+	cl.work.Update(func() { cl.closed = true })
+}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strconv"
 	"sync"
@@ -20,6 +21,8 @@ import (
 const (
 	// closeTimeout bounds each wait of a closing consumer.
 	closeTimeout = 5 * time.Second
+	// longSilence is the time beyond its lease after which the node has probably given up a consumer.
+	longSilence = 20 * time.Second
 	// defaultCredit is the node's default for the number of prefetched messages.
 	defaultCredit = 64
 )
@@ -35,6 +38,12 @@ type Options struct {
 
 // A Handler processes a delivery. If it returns an error, the message is returned to the node.
 type Handler func(head *message.DestinationDelivery, body []byte) error
+
+// A PermanentError is a handler's failure that no further attempt can mend.
+type PermanentError struct{ Err error }
+
+func (e PermanentError) Error() string { return e.Err.Error() }
+func (e PermanentError) Unwrap() error { return e.Err }
 
 // Missed is the warning that a subscriber may lack messages.
 type Missed struct{ Topic string }
@@ -62,9 +71,16 @@ type Consumer struct {
 	feed     *topicFeed // nil without receipts
 	closed   sync.Once
 	closing  atomic.Bool
-	running  map[uint64]bool     // deliveries being handled; guarded by Client.work
-	begun    uint64              // how many handlers have started; guarded by Client.work
 	holdUp   layer.HoldUpMonitor // not for shared messages, which are jobs that may take long
+
+	at              string
+	nodeKeepsJobs   atomic.Bool // see message.DestinationAnswer.KeepsJobs
+	warnedOfSilence sync.Once
+
+	// Guarded by Client.work.
+	unsettled map[uint64]bool // the begun deliveries whose results the node may lack; true while the handler runs
+	handlers  int             // that are running
+	begun     uint64          // how many handlers have started
 }
 
 // Consume creates a consumer on the node, and starts to handle its messages. For observe, see
@@ -85,8 +101,9 @@ func (cl *Client) Consume(
 		return nil, err
 	}
 	c := &Consumer{
-		client: cl, handler: handler, durable: o.Durable, observe: observe, running: map[uint64]bool{},
-		shared: at.Routing != address.Multicast || at.Queue != "" || o.Durable != "",
+		client: cl, handler: handler, durable: o.Durable, observe: observe, at: at.String(),
+		unsettled: map[uint64]bool{},
+		shared:    at.Routing != address.Multicast || at.Queue != "" || o.Durable != "",
 	}
 	c.holdUp.After = cl.port.After
 	c.holdUp.Blocker = c.blocker
@@ -153,6 +170,10 @@ func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options
 			Durable: o.Durable, Credit: o.Credit, Priority: o.Priority, Concurrency: max(o.Concurrency, 1),
 			Passive: true, Receipts: c.receipts, Confirms: o.Durable != "", Observe: c.observe,
 		}
+		if term := c.lease.term.Load(); c.shared && term != nil {
+			request.Epoch = term.epoch
+			request.Running = c.running()
+		}
 		if c.feed != nil {
 			request.Socket = feed.Mode(c.client.port)
 			request.Progress = c.feed.progress.current()
@@ -166,6 +187,7 @@ func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options
 			continue // the runtime had guessed its domain wrong
 		}
 		if err == nil {
+			c.nodeKeepsJobs.Store(answer.KeepsJobs)
 			c.checkRevision(at, &answer)
 		}
 		return answer, err
@@ -206,6 +228,9 @@ func (c *Consumer) notify(request *message.DestinationRequest, failed func()) {
 
 // renew repeats the consume request, and reports each refusal once.
 func (c *Consumer) renew() (succeeded bool) {
+	if c.shared && c.oneRunning() != 0 {
+		c.warnIfSilent()
+	}
 	err := c.lease.renew(c.ctx)
 	if err == nil {
 		c.refusal = ""
@@ -293,28 +318,33 @@ func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err er
 	if !begun {
 		return // the node requeues the message
 	}
-	defer cl.work.Update(func() {
-		delete(c.running, head.Delivery)
-		cl.handlers--
-	})
 	if err == nil {
 		err = c.handler(head, body)
 	}
-	if err == nil && head.Receipt {
-		return
+	if c.shared {
+		c.warnIfSilent()
 	}
 	outcome := message.DestinationRequest{Do: "accept", To: c.endpoint.Address(), Delivery: head.Delivery}
 	if err != nil {
 		c.returns.add(head)
 		outcome.Do = "return"
 		outcome.Reason = fmt.Sprintf("%.256v", err)
+		_, outcome.Final = errors.AsType[PermanentError](err)
 	}
-	if head.Receipt {
+	if head.Receipt && err != nil {
 		c.awaitReturn(&outcome)
-		return
 	}
-	cl.work.Update(func() { cl.acks++ })
-	cl.acknowledge(cl.outgoing(&outcome, nil))
+	cl.work.Update(func() {
+		c.finish(head.Delivery)
+		if head.Receipt {
+			c.forget(head.Delivery)
+		} else {
+			cl.acks++
+		}
+	})
+	if !head.Receipt {
+		cl.acknowledge(cl.outgoing(&outcome, nil), func() { c.forget(outcome.Delivery) })
+	}
 }
 
 // awaitReturn returns a delivery, and waits until the node has taken it back. Its receipt would otherwise accept it.
@@ -335,39 +365,38 @@ func (c *Consumer) begin(delivery uint64) bool {
 	if c.ctx.Err() != nil || cl.consuming.Err() != nil {
 		return false
 	}
-	c.running[delivery] = true
+	c.unsettled[delivery] = true
+	cl.working[c] = true
+	c.handlers++
 	c.begun++
 	cl.handlers++
 	return true
 }
 
-// lastRunning waits up to closeTimeout until at most one handler is running, which may be the caller. It returns that
-// handler's delivery, or 0. The node lets a closing consumer keep only one delivery.
-func (c *Consumer) lastRunning(ctx context.Context) (delivery uint64) {
-	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
-	defer cancel()
-	c.client.work.Await(ctx, func() bool {
-		delivery = 0
-		for delivery = range c.running {
-			break
-		}
-		return len(c.running) <= 1
-	})
-	return delivery
+// finish records that a handler has returned. Client.work is held.
+func (c *Consumer) finish(delivery uint64) {
+	c.unsettled[delivery] = false
+	c.handlers--
+	c.client.handlers--
 }
 
-// Close ends the consumer. If forget is true, it also deletes the durable subscription. Later calls return nil.
-func (c *Consumer) Close(ctx context.Context, forget bool) (err error) {
-	c.closed.Do(func() {
-		c.closing.Store(true)
-		c.stop()
-		request := &message.DestinationRequest{Do: "close", To: c.endpoint.Address(), Delivery: c.lastRunning(ctx)}
-		if forget {
-			request.Durable = c.durable
-		}
-		defer c.lease.lock()() // a renewal that came later would recreate the consumer
-		_, err = c.client.Ask(ctx, request, nil)
-		c.endpoint.Close()
+// forget records that the node has a delivery's result. Client.work is held.
+func (c *Consumer) forget(delivery uint64) {
+	delete(c.unsettled, delivery)
+	if len(c.unsettled) == 0 {
+		delete(c.client.working, c)
+	}
+}
+
+// warnIfSilent warns once if the consumer could not renew its lease while a handler ran.
+func (c *Consumer) warnIfSilent() {
+	silence := c.lease.overdue()
+	if silence < longSilence || c.ctx.Err() != nil {
+		return
+	}
+	c.warnedOfSilence.Do(func() {
+		const format = "this program did not reach the node for %v while a handler of %s ran, so another worker may " +
+			"have got that job; the program was suspended, or its connection was down"
+		c.client.port.Warn(fmt.Errorf(format, silence.Round(time.Second), c.at))
 	})
-	return err
 }

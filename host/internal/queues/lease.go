@@ -84,6 +84,9 @@ func (l *lease) valid(epoch uint64) bool {
 	return term.epoch == epoch && now.Before(term.until) && now.Round(0).Before(term.until)
 }
 
+// overdue returns how long ago the current term ended.
+func (l *lease) overdue() time.Duration { return l.port.Now().Sub(l.term.Load().until) }
+
 // covers reports whether a delivery of this epoch may be handled. If the lease is not valid for the epoch, covers asks
 // the node, and retries until ctx ends.
 func (l *lease) covers(ctx context.Context, epoch uint64) bool {

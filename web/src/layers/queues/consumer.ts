@@ -1,17 +1,18 @@
 import { deferred } from "../../base/async.ts";
-import { type HyrouteError, messageOf } from "../../base/errors.ts";
+import { HyrouteError, messageOf } from "../../base/errors.ts";
 import { inCurrentZone } from "../../base/frameworks.ts";
 import { HoldUpMonitor, holdUpWarning } from "../../base/hold-up.ts";
 import { KeyedQueue } from "../../base/keyed-queue.ts";
-import { concurrencyOf } from "../../base/options.ts";
+import { badOption, concurrencyOf } from "../../base/options.ts";
+import { isPermanent } from "../../base/permanent-error.ts";
 import { report } from "../../base/report.ts";
 import type { Slot } from "../../base/resource.ts";
-import { runOf } from "../hibernation.ts";
+import { awaitsNode, runOf } from "../hibernation.ts";
 import { readSessionPacket } from "../item-feed.ts";
 import type { Endpoint, Incoming, Port } from "../port.ts";
 import { retry, sleep, withFreshLogin } from "../waiting.ts";
 import { type Job, readJob, toDelivered } from "./delivered.ts";
-import type { ConsumeOptions, Handler } from "./destinations.ts";
+import type { CloseOptions, ConsumeOptions, Handler } from "./destinations.ts";
 import { type Grant, Lease } from "./lease.ts";
 import { selectorOf } from "./properties.ts";
 import { Renewals } from "./renewals.ts";
@@ -21,6 +22,8 @@ import { type SavedDeliveries, SeenDeliveries } from "./seen-deliveries.ts";
 import { TopicFeed } from "./topic-feed.ts";
 
 const closeWait = 5000;
+// The time beyond its lease after which the node has probably given up a consumer.
+const longSilence = 20_000;
 const defaultCredit = 64;
 const maxCredit = 4096;
 const maxReason = 256;
@@ -43,7 +46,7 @@ export interface SavedConsumer {
 
 /** Runs a handler for the messages of one queue or subscription, and acknowledges them. */
 export class QueueConsumer {
-  /** Resolves when the consumer is closed or has failed to start. */
+  /** Resolves when the consumer is closed and its handlers have finished, or it has failed to start. */
   readonly released = deferred();
   readonly #port: Port;
   readonly #requests: Requests;
@@ -60,6 +63,9 @@ export class QueueConsumer {
   readonly #feed: TopicFeed;
   readonly #returns = new ReturnedGroups();
   readonly #handling = new Set<number>();
+  // The begun deliveries whose results the node may lack.
+  readonly #unsettled = new Set<number>();
+  readonly #settled = deferred();
   readonly #atMostOneLeft = deferred();
   readonly #idle = deferred();
   readonly #withdrawal = new AbortController();
@@ -73,6 +79,7 @@ export class QueueConsumer {
   #revision: number | undefined;
   #lastRefusal = "";
   #stopped = false;
+  #warnedOfSilence = false;
 
   constructor(
     port: Port,
@@ -123,6 +130,8 @@ export class QueueConsumer {
         receipts,
         socket: receipts ? port.feedMode?.() : undefined,
         progress: this.#feed.items.stream ? this.#feed.disclose() : undefined,
+        epoch: this.#leased ? this.#lease.epoch : undefined,
+        running: this.#leased ? this.running : undefined,
         confirms: durable ? true : undefined,
       };
       return requests.request(at, head, this.#withdrawal.signal).then((grant) => this.#checkRevision(grant));
@@ -167,6 +176,7 @@ export class QueueConsumer {
     this.#prefetched.clear();
     this.#renewals.stop();
     this.#feed.items.stop();
+    this.#noteProgress();
   }
 
   get waiting(): number {
@@ -178,22 +188,38 @@ export class QueueConsumer {
     return this.#handling.size > 0 ? this.#idle.promise : undefined;
   }
 
-  async close(forget = false): Promise<void> {
+  get running(): number[] {
+    return [...this.#unsettled];
+  }
+
+  async close({ forget, wait }: CloseOptions): Promise<void> {
+    if (wait !== undefined && !(typeof wait === "number" && wait >= 0)) throw badOption("wait", "milliseconds", wait);
     this.stop();
     if (this.#requests.ended && !forget) return;
-    // The node keeps one message for a closed consumer. The wait is bounded because handlers may await this call.
-    if (this.#handling.size > 1) await sleep(this.#port, closeWait, this.#atMostOneLeft.promise);
+    // Without `wait`, the caller may be a handler.
+    const enough = wait === undefined ? this.#atMostOneLeft : this.#settled;
+    const waited = sleep(this.#port, wait ?? closeWait, enough.promise);
+    if (!this.#lease.keepsJobs && this.#handling.size > 1) await waited; // compat(0.8.0): the node keeps only one
+    const closed = this.#requestClose(forget);
+    if (wait === undefined) return void (await Promise.all([closed, waited]));
+    await Promise.all([waited, sleep(this.#port, wait, closed)]);
+    const { size } = this.#unsettled;
+    if (size > 0) throw new HyrouteError("expired", `${this.#at}: ${size} job(s) have not finished within ${wait} ms`);
+  }
+
+  async #requestClose(forget: boolean | undefined): Promise<void> {
     const [delivery] = this.#handling;
-    try {
-      await this.#requests.request(this.#at, {
-        do: "close",
-        to: this.#endpoint.address,
-        delivery,
-        durable: forget ? this.#durable : undefined,
-      });
-    } finally {
-      this.#release();
-    }
+    const durable = forget ? this.#durable : undefined;
+    const head = { do: "close", to: this.#endpoint.address, delivery, running: this.running, durable };
+    await this.#requests.request(this.#at, head).finally(() => this.#release());
+  }
+
+  // Tells those who wait for a stopped consumer.
+  #noteProgress(): void {
+    if (!this.#stopped) return;
+    if (this.#handling.size <= 1) this.#atMostOneLeft.resolve();
+    if (this.#handling.size === 0) this.#idle.resolve();
+    if (this.#unsettled.size === 0) this.#settled.resolve();
   }
 
   // After an interruption, a new consumer under a lease loses nothing, and has the node take back all that is in doubt.
@@ -208,7 +234,7 @@ export class QueueConsumer {
   #release(): void {
     this.stop();
     this.#endpoint.close();
-    this.released.resolve();
+    void this.#settled.promise.then(() => this.released.resolve());
   }
 
   // The credit bounds what is queued here, so the session is acknowledged at once, unless that would accept the message.
@@ -266,22 +292,39 @@ export class QueueConsumer {
   async #handle(job: Job): Promise<void> {
     const { delivery } = job;
     const handler = this.#handler;
-    let outcome: { do: string; reason?: string } = { do: "accept" };
+    let outcome: { do: string; reason?: string; final?: true } = { do: "accept" };
     this.#handling.add(delivery);
+    this.#unsettled.add(delivery);
     try {
       await handler(toDelivered(job));
     } catch (cause) {
       this.#returns.add(job);
-      outcome = { do: "return", reason: reasonOf(cause) };
+      outcome = { do: "return", reason: reasonOf(cause), final: isPermanent(cause) || undefined };
       this.#port.warn({ code: "listener", text: `a handler of ${this.#at} threw`, cause });
       report(cause);
     }
+    this.#warnIfSilent();
     this.#handling.delete(delivery);
     const head = { ...outcome, to: this.#endpoint.address, delivery };
-    if (!job.receipt) this.#requests.notify(head);
-    if (this.#stopped && this.#handling.size <= 1) this.#atMostOneLeft.resolve();
-    if (this.#stopped && this.#handling.size === 0) this.#idle.resolve();
-    if (job.receipt && head.do === "return") await this.#awaitReturn(head);
+    const forget = (): void => {
+      this.#unsettled.delete(delivery);
+      this.#noteProgress();
+    };
+    this.#noteProgress();
+    if (!job.receipt) return void this.#requests.notify(head).then(forget);
+    if (head.do === "return") await this.#awaitReturn(head);
+    forget();
+  }
+
+  // Warns once if the consumer could not renew its lease while a handler ran.
+  #warnIfSilent(): void {
+    const renews = this.#leased && this.#handling.size > 0 && !this.#stopped && !awaitsNode(this.#port);
+    if (!renews || this.#warnedOfSilence || this.#lease.overdue < longSilence) return;
+    this.#warnedOfSilence = true;
+    const text =
+      `this program did not reach the node for ${Math.round(this.#lease.overdue / 1000)} s while a handler of ` +
+      `${this.#at} ran, so another worker may have got that job; if the handler blocks the event loop, use a thread`;
+    this.#port.warn({ code: "slow-handler", text });
   }
 
   // Waits until the node has taken a delivery back. Its receipt would otherwise accept it.
@@ -304,6 +347,7 @@ export class QueueConsumer {
 
   // Reports each refusal once. A node that cannot be reached is simply asked again.
   async #renew(anew = false): Promise<boolean> {
+    this.#warnIfSilent();
     try {
       // The answer to a renewal in flight may predate the node's notice.
       if (anew && this.#lease.renewing) await this.#lease.renew();

@@ -133,7 +133,7 @@ export class DestinationService implements Layer {
     void consumer.released.promise.then(() => this.#consumers.delete(consumer));
     if (slot?.saved) void consumer.resume();
     else await consumer.start(this.#loggingIn && port.node().opening ? this.#ready(at) : undefined);
-    return { close: (how) => consumer.close(how?.forget) };
+    return { close: (how) => consumer.close(how ?? {}) };
   }
 
   browse(kind: string, name: string, options: BrowseOptions): AsyncIterable<Delivered> {
@@ -183,7 +183,7 @@ export class DestinationService implements Layer {
   leave(): Promise<unknown> | undefined {
     const { connected, opening } = this.#port.node();
     if (!this.#holdsResources || (!connected && !opening)) return undefined;
-    return this.#requests.once({ do: "leave", life: runOf(this.#port) });
+    return this.#requests.once(this.#leaveRequest);
   }
 
   stop(error: HyrouteError): void {
@@ -196,7 +196,11 @@ export class DestinationService implements Layer {
   // It asks for no answer, which would reach the next page if that keeps the session.
   #leaveWithPage(): void {
     if (!this.#holdsResources || !this.#port.node().connected) return;
-    this.#requests.notifyOnce({ do: "leave", life: runOf(this.#port) }).catch(() => undefined);
+    this.#requests.notifyOnce(this.#leaveRequest).catch(() => undefined);
+  }
+
+  get #leaveRequest(): Head {
+    return { do: "leave", life: runOf(this.#port), running: [...this.#consumers].flatMap(({ running }) => running) };
   }
 
   /** A request would now wait until its deadline, even if the node refuses every token. */

@@ -74,10 +74,21 @@ export interface ConsumeOptions {
 /** Options of `BrowsableQueue.browse`. */
 export type BrowseOptions = Pick<ConsumeOptions, "selector">;
 
+/** Options of `Consumer.close`. */
+export interface CloseOptions {
+  /** Also deletes a durable subscription. */
+  forget?: boolean;
+  /**
+   * Waits up to so many milliseconds until the running handlers have finished and the node has their results. After
+   * that, `close` rejects with `expired`, and the handlers go on. A handler must not await such a call.
+   */
+  wait?: number;
+}
+
 /** An active consumer or subscription. */
 export interface Consumer {
-  /** Stops consuming. Unhandled messages go to other consumers. `forget` also deletes a durable subscription. */
-  close(options?: { forget?: boolean }): Promise<void>;
+  /** Stops consuming. Unhandled messages go to other consumers, and running handlers keep theirs. */
+  close(options?: CloseOptions): Promise<void>;
 }
 
 export type Handler<T = unknown> = (message: Delivered<T>) => unknown;

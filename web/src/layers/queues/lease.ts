@@ -15,6 +15,8 @@ export interface Grant {
   revision?: number;
   /** No run of this client has confirmed the latest loss. */
   missed?: boolean;
+  /** The node lets a closed consumer keep all running jobs. */
+  keepsJobs?: boolean;
 }
 
 /**
@@ -24,6 +26,7 @@ export interface Grant {
 export class Lease {
   /** How many renewals have been requested. */
   requested = 0;
+  keepsJobs = false;
   readonly #port: Port;
   readonly #request: () => Promise<Grant>;
   #answered = 0;
@@ -56,6 +59,15 @@ export class Lease {
     return true;
   }
 
+  get epoch(): number | undefined {
+    return this.#epoch;
+  }
+
+  /** How long ago the lease ended. */
+  get overdue(): number {
+    return this.#port.now() - this.#end;
+  }
+
   get renewing(): boolean {
     return !!this.#renewal;
   }
@@ -72,7 +84,8 @@ export class Lease {
     const start = this.#port.now();
     this.requested++;
     try {
-      const { epoch, lease = 0, age = 0 } = await this.#request();
+      const { epoch, lease = 0, age = 0, keepsJobs = false } = await this.#request();
+      this.keepsJobs = keepsJobs;
       this.#record(epoch);
       this.#askedAt = start;
       this.#age = age;

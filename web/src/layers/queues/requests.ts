@@ -92,7 +92,7 @@ export class Requests {
   }
 
   /** Repeats a notice until the node has it: the node holds an unacknowledged message while this runtime lives. */
-  notify(head: Head): void {
+  notify(head: Head): Promise<unknown> {
     const forget = (): boolean => this.notices.delete(notice);
     const notice = retry(
       this.#port,
@@ -100,6 +100,7 @@ export class Requests {
       ({ code }) => (code === "superseded" ? undefined : retryDelay),
     ).then(forget, forget);
     this.notices.add(notice);
+    return notice;
   }
 
   /** Like `request`, with a body, a deadline and an order of its own. */

@@ -1,0 +1,94 @@
+package queues
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/hyroute/hyroute/host/internal/layer"
+	"github.com/hyroute/hyroute/runtime/message"
+)
+
+// Close ends the consumer. If forget is true, it also deletes the durable subscription. It waits up to closeTimeout
+// until at most one handler is running, which may be the caller. Later calls return nil.
+func (c *Consumer) Close(ctx context.Context, forget bool) error {
+	limited, cancel := context.WithTimeout(ctx, closeTimeout)
+	defer cancel()
+	return c.close(ctx, forget, func() {
+		c.client.work.Await(limited, func() bool { return c.handlers <= 1 })
+	})
+}
+
+// CloseAndWait ends the consumer, and waits until its handlers have returned and the node has their results.
+func (c *Consumer) CloseAndWait(ctx context.Context) error {
+	settled := false
+	wait := func() {
+		c.client.work.Await(ctx, func() bool {
+			settled = len(c.unsettled) == 0
+			return settled || c.client.closed
+		})
+	}
+	err := c.close(ctx, false, wait)
+	wait() // also if the consumer was closed already
+	if !settled {
+		return layer.WaitError(ctx, c.client.port)
+	}
+	return err
+}
+
+func (c *Consumer) close(ctx context.Context, forget bool, wait func()) (err error) {
+	c.closed.Do(func() {
+		c.closing.Store(true)
+		c.stop()
+		if !c.nodeKeepsJobs.Load() { // compat(0.8.0): such a node keeps only one
+			wait()
+		}
+		err = c.requestClose(ctx, forget)
+		wait()
+	})
+	return err
+}
+
+func (c *Consumer) requestClose(ctx context.Context, forget bool) error {
+	defer c.endpoint.Close()
+	defer c.lease.lock()() // a renewal that came later would recreate the consumer
+	request := &message.DestinationRequest{Do: "close", To: c.endpoint.Address(), Running: c.running()}
+	if len(request.Running) > 0 {
+		request.Delivery = c.oneRunning()
+	}
+	if forget {
+		request.Durable = c.durable
+	}
+	_, err := c.client.Ask(ctx, request, nil)
+	return err
+}
+
+// running returns the deliveries whose handlers have begun, and whose results the node may lack.
+func (c *Consumer) running() []uint64 {
+	c.client.work.Lock()
+	defer c.client.work.Unlock()
+	return slices.Collect(maps.Keys(c.unsettled))
+}
+
+// oneRunning returns a delivery whose handler has not returned, or 0.
+func (c *Consumer) oneRunning() uint64 {
+	c.client.work.Lock()
+	defer c.client.work.Unlock()
+	for delivery, runs := range c.unsettled {
+		if runs {
+			return delivery
+		}
+	}
+	return 0
+}
+
+// running returns that of all consumers, including closed ones. The result is not nil.
+func (cl *Client) running() []uint64 {
+	cl.work.Lock()
+	defer cl.work.Unlock()
+	all := []uint64{}
+	for c := range cl.working {
+		all = slices.AppendSeq(all, maps.Keys(c.unsettled))
+	}
+	return all
+}
