@@ -34,6 +34,7 @@ const (
 	third  = "0.3.0"
 	fourth = "0.4.0"
 	fifth  = "0.5.0"
+	eighth = "0.8.0"
 )
 
 func start(t *testing.T) {

@@ -73,7 +73,8 @@ func (s *destinationSink) sendInOrder(ctx context.Context, values []any) error {
 	return nil
 }
 
-// request makes one request, and returns how many of the values the node has taken.
+// request makes one request, and returns how many of the values the node has taken. If the node has no batches,
+// request replaces the values by their single forms.
 func (s *destinationSink) request(ctx context.Context, values []any) (taken int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
@@ -83,6 +84,9 @@ func (s *destinationSink) request(ctx context.Context, values []any) (taken int,
 		s.noBatches = batch.Confirmed == 0 && reasonOf(err) == "unsupported" // compat(0.8.0)
 		if !s.noBatches {
 			return batch.Confirmed, err
+		}
+		for i := range values {
+			values[i] = batch.Single(i)
 		}
 	}
 	if err := s.send(ctx, values[0]); err != nil {

@@ -128,9 +128,13 @@ func TestPublishSendsSingleLinesToANodeWithoutBatches(t *testing.T) {
 		refusals := 0
 		old := func(_ context.Context, value any, _ ...host.Properties) error {
 			time.Sleep(time.Second)
-			if _, isBatch := value.(*sendbatch.Batch); isBatch {
+			batch, isBatch := value.(*sendbatch.Batch)
+			if isBatch && batch.SendID == "" {
 				refusals++
 				return &host.Error{Code: host.Refused, Reason: "unsupported", Answer: &host.Message{}, Err: errors.New("old")}
+			}
+			if isBatch {
+				value = batch.Values[0]
 			}
 			got = append(got, value.(string))
 			return nil

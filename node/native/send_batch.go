@@ -3,7 +3,6 @@ package native
 import (
 	"bytes"
 	"errors"
-	"strconv"
 	"sync"
 	"time"
 
@@ -54,7 +53,7 @@ func (r *request) partOf(index int, part sendbatch.Part) *request {
 	send.body = bytes.Clone(part.Body) // the budget counts only this part, so it must not pin the others
 	send.size = r.size - len(r.body) + len(part.Body)
 	if r.ID != "" {
-		send.ID = r.ID + "." + strconv.Itoa(index)
+		send.ID = sendbatch.PartID(r.ID, index)
 	}
 	return &send
 }
