@@ -110,6 +110,8 @@ func TestAwayForAMoment(t *testing.T) {
 		consume(t, s, other, "other", "", "q", 10)
 		expect(t, p.taken(), "other 4")
 		time.Sleep(absenceGrace)
+		expect(t, p.taken())
+		time.Sleep(firstIsolation) // they are suspects, and wait for the job that the other consumer runs
 		expect(t, p.taken(), "other 2 again", "other 3 again")
 	})
 }
@@ -271,13 +273,24 @@ func TestDeadlyMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, p := withPost(t)
 		send(t, s, "q", "deadly", "good")
-		for life := range 10 {
+		consume(t, s, me, "1", "first", "q", 64)
+		expect(t, p.taken(), "1 deadly", "1 good")
+		for life := range 10 { // the first crash had two suspects, and has counted against neither
 			consume(t, s, me, "1", strconv.Itoa(life), "q", 64)
-			time.Sleep(10 * time.Second) // it rests before it comes again
+			synctest.Wait()
+			if life == 3 { // the deadly one rests, so the other comes first
+				good := <-p
+				expect(t, []string{good.body}, "good")
+				ask(t, s, from, message.DestinationRequest{Do: "accept", To: good.to, Delivery: good.number})
+			}
+			for len(p) == 0 {
+				time.Sleep(100 * time.Millisecond)
+				synctest.Wait()
+			}
+			expect(t, p.taken(), "1 deadly again")
 		}
-		p.taken()
 		consume(t, s, me, "1", "last", "q", 64)
-		expect(t, p.taken(), "1 good again")
+		expect(t, p.taken())
 		consume(t, s, other, "2", "", "dead-letters", 64)
 		expect(t, p.taken(), "2 deadly")
 	})

@@ -8,6 +8,8 @@
 //
 // On a small disk that is kept full, they add wills, sessions, retained messages, logs of rooms and idempotency keys.
 // The room of deleted logs must come back, on such a disk and under a quota.
+//
+// The model of jobs runs in virtual time, with deploys, crashing jobs, blocked workers and a failing dependency.
 package conservationtest
 
 import (
