@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/hyroute/hyroute/node/internal/lag"
 )
 
 // livenessPing is the payload of the ping to a silent client. Marks and the pings between fragments have other lengths.
@@ -65,7 +67,8 @@ func (l *liveness) pingWritten() {
 
 // expire handles the timeout of a ping. mu is held.
 func (l *liveness) expire(sent time.Time) {
-	left := l.node.config.Limits.PingLimit + l.node.GraceExtension(sent) - time.Since(sent)
+	grace := lag.Grace{Since: sent, Length: l.node.config.Limits.PingLimit, Lag: l.node.GraceExtension}
+	left := time.Until(grace.End())
 	switch {
 	case l.unread() || l.heard.Load():
 		l.cancelTimeout()

@@ -34,6 +34,7 @@ type Node struct {
 	lag       *lagMeter
 
 	routes      *routeTable
+	departed    *departedSessions
 	watches     *peerWatches
 	connections *connectionWatch
 	rechecks    *recheckNotifier
@@ -64,6 +65,7 @@ func New(c Config) (*Node, error) {
 	n.catalogue, n.sockets, n.routes = newCatalogue(&n.config), newSocketTable(n), newRouteTable(n)
 	n.lag = newLagMeter(n)
 	n.admission = newAdmission(n.lag.awaitServices)
+	n.departed = &departedSessions{node: n}
 	n.watches = newPeerWatches(n)
 	n.connections = newConnectionWatch(n)
 	n.rechecks = newRecheckNotifier(n)
@@ -76,7 +78,7 @@ func New(c Config) (*Node, error) {
 		Connected: n.routes.connected, HasSession: n.routes.hasSession,
 		ConnectedHere: n.routes.connectedHere, Abandoned: n.routes.abandoned,
 		AllocatedTo: n.allocations.holder, CutOff: n.cutOff, Assigned: n.assigned, ClockTrusted: n.clockTrusted,
-		TellPeers: n.routes.tellPeers,
+		TellPeers: n.routes.tellPeers, Lag: n.sessionLag(),
 	})
 	var err error
 	n.feeds, err = fanout.New(feedDirectory{n}, n.mesh)

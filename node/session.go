@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"container/list"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -26,10 +27,11 @@ type session struct {
 
 	mu        sync.Mutex
 	over      bool                       // the session has ended
-	charged   int                        // bytes charged to the budget while the runtime has no socket
+	absence   *absence                   // nil while the runtime has a socket
 	subs      map[address.Address]func() // the function releases the subscription's quota and budget
 	allocated map[address.Address]string // the value is the allocation key
-	timers    []func() bool              // stop functions of the timers that away started
+
+	departure *list.Element // its place in Node.departed, whose lock guards it
 }
 
 func newSession(n *Node, r *route, signed bool) *session {
@@ -150,42 +152,6 @@ func (s *session) end() {
 		s.node.config.Budget.Release(budget.Registry, addressCost(a)+len(key))
 		s.node.allocations.set(a, address.Address{})
 	}
-}
-
-// away starts the timers for a runtime that has lost its socket. One marks its registry entries disconnected, and the
-// other ends the session.
-func (s *session) away() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.over {
-		return
-	}
-	// Only the budget bounds the number of sessions without a socket. If the budget refuses, the session ends at once
-	// and the runtime must open a new one.
-	if s.node.config.Budget.Reserve(budget.Registry, absentSessionCost, 0) != nil {
-		s.timers = append(s.timers, s.node.tasks.after(0, func() {
-			s.node.registry.Absent(s.route.url)
-			s.node.routes.forget(s)
-		}))
-		return
-	}
-	s.charged += absentSessionCost
-	limits := &s.node.config.Limits
-	s.timers = append(s.timers,
-		s.node.tasks.after(limits.AbsentAfter, func() { s.node.registry.Absent(s.route.url) }),
-		s.node.tasks.after(limits.ForgetAfter, func() { s.node.routes.forget(s) }))
-}
-
-// present stops the timers that away started, and releases the budget that away reserved.
-func (s *session) present() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, stop := range s.timers {
-		stop()
-	}
-	s.node.config.Budget.Release(budget.Registry, s.charged)
-	s.timers = nil
-	s.charged = 0
 }
 
 // maySubscribe refuses a subscription to a service of the node or to a component of another runtime. A subscription to

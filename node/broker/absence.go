@@ -15,21 +15,21 @@ import (
 // trimInterval is how often absent subscribers make way for the growth of other memory.
 const trimInterval = time.Second
 
-// SetAbsent says whether the only consumer of a private subscription is absent. Such a subscription goes on collecting,
-// but as a cache: it causes no refusal, and is deleted when its memory is needed. SetAbsent reports false if the
-// subscription has ended, or if its broker cannot do this.
+// SetAbsent says whether the client of a private subscription or of a temporary queue is absent. Such a queue goes on
+// collecting, but as a cache: it causes no refusal, and is deleted when its memory is needed. SetAbsent reports false
+// if the queue has ended, or if its broker cannot do this.
 func SetAbsent(subscription Queue, absent bool) bool {
 	q, ok := subscription.(*queue)
 	if !ok || q.entry != nil {
 		return false
 	}
 	q.tables.mu.RLock()
-	bindings := q.bindings.memory()
+	cost := q.absence.emptyCost()
 	q.tables.mu.RUnlock()
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if absent && !q.deleted {
-		q.absence.begin(bindings)
+		q.absence.begin(cost)
 	} else {
 		q.absence.end()
 	}
@@ -39,19 +39,34 @@ func SetAbsent(subscription Queue, absent bool) bool {
 // An absence counts a subscription's memory as budget.AbsentSubscribers, and keeps its messages out of its user's
 // storage quota. The queue's lock guards it, except for reads of the atomic fields.
 type absence struct {
-	q      *queue
-	active atomic.Bool
-	size   atomic.Int64 // with the whole cost of shared bodies
-	fixed  int          // the cost of the queue and its bindings
-	quota  int          // what its messages would count against the quota
+	q         *queue
+	active    atomic.Bool
+	size      atomic.Int64 // with the whole cost of shared bodies
+	fixed     int          // see emptyCost
+	consumers int          // their cost when the absence began
+	quota     int          // what its messages would count against the quota
 }
 
-func (a *absence) begin(bindingsCost int) {
+// emptyCost returns the cost of the queue and its bindings or address. The broker's lock is held.
+func (a *absence) emptyCost() int {
+	q := a.q
+	if !q.destination.Temporary {
+		return queueOverhead + q.bindings.memory()
+	}
+	_, cost := q.cost()
+	if addr := q.tables.addresses.find(q.destination); addr != nil {
+		cost += addr.cost()
+	}
+	return cost
+}
+
+func (a *absence) begin(emptyCost int) {
 	if a.active.Load() {
 		return
 	}
 	a.active.Store(true)
-	a.fixed = queueOverhead + bindingsCost
+	a.fixed = emptyCost
+	a.consumers = len(a.q.consumers.members) * consumerOverhead
 	a.moveFixed(1)
 	for _, d := range a.deliveries() {
 		a.add(&d.charge, d.Message)
@@ -63,7 +78,7 @@ func (a *absence) begin(bindingsCost int) {
 // owner returns the subscriber's user, or else its client.
 func (a *absence) owner() string {
 	owner := a.q.billing.user()
-	for _, c := range a.q.consumers.active() {
+	for c := range a.q.consumers.members {
 		owner = cmp.Or(owner, c.options.Origin)
 	}
 	return owner
@@ -87,7 +102,7 @@ func (a *absence) end() {
 
 func (a *absence) deliveries() []*Delivery {
 	all := append(a.q.backlog.all(), a.q.delayed.sorted()...)
-	for _, c := range a.q.consumers.active() {
+	for c := range a.q.consumers.members {
 		all = c.held.appendTo(all)
 	}
 	return all
@@ -110,6 +125,23 @@ func (a *absence) overflows() bool {
 	}
 	average := res.absentees.hurry()
 	return int64(excess) > res.budget.Limit()/32 && a.size.Load() >= average
+}
+
+// put adds a message that was sent to an absent client's temporary queue, or drops it if there is no room.
+func (a *absence) put(m *Message) {
+	q := a.q
+	err := budget.ErrExceeded
+	overflows := a.overflows()
+	if !overflows {
+		err = q.capacity.check(q.capacity.limits(), allowance{}, m)
+	}
+	if err == nil {
+		p := direct(q, m)
+		err = p.admit(p.request())
+	}
+	if err != nil {
+		q.countDrop(dropReason(err), m)
+	}
 }
 
 // add takes over a message's charge.
@@ -148,8 +180,9 @@ func (a *absence) moveMessage(c *charge, m *Message, sign int) {
 
 func (a *absence) moveFixed(sign int) {
 	a.grow(sign * a.fixed)
-	a.move(budget.Subscriptions, sign*a.fixed)
-	a.move(budget.Clients, sign*consumerOverhead)
+	kind, _ := a.q.cost()
+	a.move(kind, sign*a.fixed)
+	a.move(budget.Clients, sign*a.consumers)
 }
 
 func (a *absence) move(from budget.Kind, bytes int) {
@@ -237,7 +270,21 @@ func (all *absentees) shrinkTo(bytes int64) {
 			return
 		}
 		if q.absence.active.Load() {
-			q.Delete()
+			q.absence.evict()
 		}
+	}
+}
+
+// evict deletes the queue, and the address of a temporary one, so that its owner can create it again.
+func (a *absence) evict() {
+	q := a.q
+	if !q.destination.Temporary {
+		q.Delete()
+		return
+	}
+	q.tables.mu.Lock()
+	defer q.tables.mu.Unlock()
+	if addr := q.tables.addresses.find(q.destination); addr != nil && addr.queue == q {
+		q.tables.deleteAddress(addr)
 	}
 }

@@ -248,5 +248,8 @@ func (t *transaction) check(q *queue, part *Batch) error {
 		t.disk += r.Disk
 		t.holding = max(t.holding, r.Held)
 	}
+	if q.absence.active.Load() { // it refuses nobody, and is deleted if it takes too much memory
+		return nil
+	}
 	return q.capacity.check(q.capacity.limits(), freed, part.Sends...)
 }

@@ -165,6 +165,10 @@ func (p *placement) charge(quotaKey journal.QuotaKey) charge {
 func put(q *queue, m *Message, how sendKind) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if q.absence.active.Load() {
+		q.absence.put(m)
+		return nil
+	}
 	if err := q.capacity.check(q.capacity.limits(), allowance{}, m); err != nil {
 		return err
 	}

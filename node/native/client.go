@@ -9,6 +9,7 @@ import (
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/lag"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -30,11 +31,13 @@ type client struct {
 	lanes       clientLanes
 	temporaries []temporary
 	silence     *silenceTimer // fires after maxSilence without a request
-	end         *graceTimer   // fires when the client has been away for absenceGrace; nil while it is present
+	end         *lag.Timer    // fires when the client has been away for absenceGrace; nil while it is present
 	away        atomic.Bool   // end is set
-	departed    bool          // the grace period is over, so only parked consumers remain
+	departed    bool          // the grace period is over, so only what is parked remains
 	replaced    bool          // another run seems to have connected, so only a request of this run ends the absence
 	recheck     *recheck
+
+	temporariesEnd *lag.Timer // deletes the temporary queues; nil unless they are parked
 }
 
 // currentLogin holds a client's latest login, so that the guards of its consumers keep working after a reconnect.
@@ -107,17 +110,13 @@ func (s *Service) leave(c *client) {
 	s.mu.Unlock()
 	c.silence.stop()
 	if c.end != nil {
-		c.end.stop()
+		c.end.Stop()
 		c.end = nil
 	}
 	for _, cons := range c.consumers {
 		c.drop(cons)
 	}
-	s.releaseRest(c)
-}
-
-// releaseRest frees what a client holds beside its consumers.
-func (s *Service) releaseRest(c *client) {
+	c.temporariesEnd.Stop()
 	s.deleteTemporaries(c, func(temporary) bool { return true })
 	c.lanes.release(s.Budget)
 }
@@ -133,7 +132,7 @@ func (s *Service) deleteTemporaries(c *client, chosen func(temporary) bool) {
 }
 
 // Present tells the service whether a runtime is connected. A disconnected runtime gets no more messages from shared
-// queues. After a grace period, its plain subscriptions are parked, and all else ends.
+// queues. After a grace period, its plain subscriptions and temporary queues are parked, and all else ends.
 func (s *Service) Present(runtime string, is bool) {
 	url, err := address.Parse(runtime)
 	if err != nil {
@@ -155,7 +154,7 @@ func (s *Service) returned(c *client) {
 		s.applyLogin(c, login)
 	}
 	if s.client(c.runtime) == c {
-		c.markPresent()
+		s.markPresent(c)
 	}
 }
 
@@ -198,7 +197,7 @@ func (s *Service) heard(c *client, runID string) {
 		c.replaced = false
 	}
 	wasAway := c.end != nil
-	c.markPresent()
+	s.markPresent(c)
 	if wasAway {
 		s.checkPresence(c)
 	}
@@ -226,15 +225,16 @@ func (s *Service) schedule(runtime address.Address, task func()) {
 }
 
 // markPresent records that the client is active, and resumes its consumers if it was away.
-func (c *client) markPresent() {
+func (s *Service) markPresent(c *client) {
 	c.silence.reset(maxSilence)
 	if c.end == nil || c.replaced {
 		return
 	}
-	c.end.stop()
+	c.end.Stop()
 	c.end = nil
 	c.departed = false
 	c.away.Store(false)
+	s.unparkTemporaries(c)
 	for _, cons := range c.consumers {
 		if cons.parked == nil {
 			cons.sender().resume(false)

@@ -72,7 +72,7 @@ func (cons *consumer) sender() sender {
 // end closes the consumer, and returns its messages to their queue.
 func (cons *consumer) end() {
 	if cons.parked != nil {
-		cons.parked.expiry.stop()
+		cons.parked.expiry.Stop()
 	}
 	cons.source.Suspend()
 	cons.sender().stop()
@@ -106,7 +106,7 @@ func (cons *consumer) acknowledge(r *message.DestinationRequest) {
 
 // revision returns message.DestinationAnswer.Revision, and has a passive client ask again when that changes.
 func (cons *consumer) revision() uint64 {
-	if !cons.ofTopic {
+	if !cons.ofTopic && !cons.ofTemporaryQueue() {
 		return 0
 	}
 	losses := broker.LossesOf(cons.source)
@@ -122,6 +122,9 @@ func (cons *consumer) revision() uint64 {
 // missed returns message.DestinationAnswer.Missed. A client that does not confirm it counts as told by the revision.
 func (cons *consumer) missed(revision uint64, confirms bool) bool {
 	losses := broker.LossesOf(cons.source)
+	if losses != nil && cons.ofTemporaryQueue() {
+		return losses.Untold()
+	}
 	if losses == nil || !cons.durable {
 		return false
 	}

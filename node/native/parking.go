@@ -2,46 +2,59 @@ package native
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
+	"github.com/hyroute/hyroute/node/internal/lag"
+	"github.com/hyroute/hyroute/runtime/address"
 )
 
 // defaultSubscriptionExpiry covers two minutes offline, and the client's pause before its next dial.
 const defaultSubscriptionExpiry = 150 * time.Second
 
-// A parking is the state of a plain subscription that waits for its client beyond the grace period. It collects
-// messages, but counts against no limit that could refuse anyone (see broker.SetAbsent).
+// A parking is the state of a plain subscription, or of a temporary queue's consumer, that waits for its client beyond
+// the grace period. Its queue collects messages, but counts against no limit that could refuse anyone (see
+// broker.SetAbsent).
 type parking struct {
-	expiry *graceTimer
+	expiry *lag.Timer
 }
 
-// depart parks the plain subscriptions of a client that has been away since the given time, and ends all else.
+// depart parks the plain subscriptions and temporary queues of a client that has been away since the given time, and
+// ends all else.
 func (s *Service) depart(c *client, since time.Time) {
 	if c.departed {
 		return
 	}
 	c.departed = true
 	for _, cons := range c.consumers {
-		if cons.plain && cons.parked == nil {
+		if (cons.plain || cons.ofTemporaryQueue()) && cons.parked == nil {
 			cons.park(since)
 		}
 		if cons.parked == nil {
 			c.drop(cons)
 		}
 	}
-	s.releaseRest(c)
+	s.parkTemporaries(c, since)
+	c.lanes.release(s.Budget)
 	s.leaveIfEmpty(c)
 	c.recheck.request()
 }
 
-// leaveIfEmpty forgets a departed client whose last subscription has ended.
+// leaveIfEmpty forgets a departed client whose last subscription or temporary queue has ended.
 func (s *Service) leaveIfEmpty(c *client) {
-	if c.departed && len(c.consumers) == 0 {
+	if c.departed && c.subscriptions() == 0 {
 		s.leave(c)
 	}
 }
+
+func (s *Service) parkingTime() time.Duration {
+	return cmp.Or(s.Resolver.Limits().SubscriptionExpiry, defaultSubscriptionExpiry)
+}
+
+// ofTemporaryQueue reports whether the queue is the client's own, so that nobody else could take its messages.
+func (cons *consumer) ofTemporaryQueue() bool { return strings.HasPrefix(cons.at, "temp-queue:") }
 
 func (cons *consumer) park(since time.Time) {
 	s := cons.service
@@ -49,9 +62,8 @@ func (cons *consumer) park(since time.Time) {
 	if !supported {
 		return
 	}
-	expiry := cmp.Or(s.Resolver.Limits().SubscriptionExpiry, defaultSubscriptionExpiry)
 	cons.parked = &parking{}
-	cons.parked.expiry = s.afterGrace(cons.client.runtime, since, expiry, cons.lost)
+	cons.parked.expiry = s.afterGrace(cons.client.runtime, since, s.parkingTime(), cons.lost)
 	cons.release()
 }
 
@@ -69,8 +81,62 @@ func (cons *consumer) unpark(login *auth.Login) (intact bool, err error) {
 		c.drop(cons)
 		return false, nil
 	}
-	cons.parked.expiry.stop()
+	cons.parked.expiry.Stop()
 	cons.parked = nil
 	c.lanes.take(cons.service.Budget)
 	return true, nil
+}
+
+// parkTemporaries turns a client's temporary queues into caches, and deletes its other temporary addresses.
+func (s *Service) parkTemporaries(c *client, since time.Time) {
+	s.changeTemporaries(c, func(d *temporary) (kept bool) {
+		d.release()
+		d.release = func() {}
+		return s.setAbsent(d.Destination, true)
+	})
+	if len(c.temporaries) == 0 {
+		return
+	}
+	c.temporariesEnd = s.afterGrace(c.runtime, since, s.parkingTime(), func() {
+		c.temporariesEnd = nil
+		s.deleteTemporaries(c, func(temporary) bool { return true })
+		s.leaveIfEmpty(c)
+	})
+}
+
+// unparkTemporaries gives its temporary queues back to a client that has returned. It deletes those that a
+// subscription limit refuses, which their consumers learn when they are renewed.
+func (s *Service) unparkTemporaries(c *client) {
+	if c.temporariesEnd == nil {
+		return
+	}
+	c.temporariesEnd.Stop()
+	c.temporariesEnd = nil
+	s.changeTemporaries(c, func(d *temporary) (kept bool) {
+		release, err := c.login.Load().Subscribe(c.subscriptions() - 1)
+		if err != nil {
+			return false
+		}
+		d.release = release
+		return s.setAbsent(d.Destination, false)
+	})
+}
+
+// changeTemporaries applies change to each temporary address, and deletes those that it does not keep.
+func (s *Service) changeTemporaries(c *client, change func(*temporary) (kept bool)) {
+	ended := map[address.Destination]bool{}
+	for i := range c.temporaries {
+		d := &c.temporaries[i]
+		ended[d.Destination] = !change(d)
+	}
+	s.deleteTemporaries(c, func(d temporary) bool { return ended[d.Destination] })
+}
+
+// setAbsent is broker.SetAbsent for a temporary address. It reports false for a topic.
+func (s *Service) setAbsent(d address.Destination, absent bool) bool {
+	if d.Routing != address.Anycast {
+		return false
+	}
+	queue, err := s.Broker.Queue(d)
+	return err == nil && broker.SetAbsent(queue, absent)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/pacing"
+	"github.com/hyroute/hyroute/node/internal/lag"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -23,13 +24,6 @@ func (s *Service) progress(client address.Address) pacing.Progress {
 // A laggingRuntime is a Runtime that knows when its node was too busy to hear its clients.
 type laggingRuntime interface {
 	GraceExtension(since time.Time) time.Duration
-}
-
-func (s *Service) graceExtension(since time.Time) time.Duration {
-	if r, ok := s.Runtime.(laggingRuntime); ok {
-		return r.GraceExtension(since)
-	}
-	return 0
 }
 
 // A silenceTimer fires when a client has made no request for some time, and its socket has moved no backlog that a
@@ -69,30 +63,15 @@ func (t *silenceTimer) stop() {
 	t.timer.Stop()
 }
 
-// A graceTimer runs a task when a client has been away for some time, not counting the time in which the node was too
-// busy to hear it. It is used only in the client's task queue.
-type graceTimer struct {
-	timer   *time.Timer
-	stopped bool
-}
-
-func (s *Service) afterGrace(client address.Address, since time.Time, length time.Duration, task func()) *graceTimer {
-	t := new(graceTimer)
-	check := func() {
-		left := length - time.Since(since) + s.graceExtension(since)
-		switch {
-		case t.stopped:
-		case left > 0:
-			t.timer.Reset(left)
-		default:
-			task()
-		}
+// afterGrace runs task in a client's task queue when the client has been away for some time, not counting the time in
+// which the node was too busy to hear it.
+func (s *Service) afterGrace(client address.Address, since time.Time, length time.Duration, task func()) *lag.Timer {
+	grace := lag.Grace{Since: since, Length: length}
+	if r, ok := s.Runtime.(laggingRuntime); ok {
+		grace.Lag = r.GraceExtension
 	}
-	t.timer = time.AfterFunc(length-time.Since(since), func() { s.schedule(client, check) })
-	return t
-}
-
-func (t *graceTimer) stop() {
-	t.stopped = true
-	t.timer.Stop()
+	inTaskQueue := func(delay time.Duration, f func()) func() bool {
+		return time.AfterFunc(delay, func() { s.schedule(client, f) }).Stop
+	}
+	return grace.Await(inTaskQueue, task)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/lag"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
@@ -25,6 +26,7 @@ type presence struct {
 // keeps no queue of events, so its size stays bounded while none can be published. One goroutine uses it.
 type presenceTracker struct {
 	config  destinations.Events
+	lag     lag.Source
 	journal *journal.Journal // nil in memory
 	memory  *account
 	// published says which of user.online, room.occupied and member.joined are configured.
@@ -112,7 +114,7 @@ func (t *presenceTracker) start(now time.Time) {
 // deadline returns when the grace period of an absence that began at since ends. It is monotonic in since, which keeps
 // t.absences ordered by deadline.
 func (t *presenceTracker) deadline(since time.Time) time.Time {
-	usual := since.Add(t.config.Grace)
+	usual := lag.Grace{Since: since, Length: t.config.Grace, Lag: t.lag}.End()
 	from := t.disrupted
 	if from.After(since) { // cap at since, so that repeated disruptions cannot postpone the deadline for ever
 		from = since

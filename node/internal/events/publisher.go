@@ -12,6 +12,7 @@ import (
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/lag"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 	"github.com/hyroute/hyroute/runtime/address"
 )
@@ -40,12 +41,13 @@ type Source interface {
 	Has(Subject) bool
 }
 
-// Options configure a Publisher. Only Users and Allowed may be nil. Members also reports the nodes that start and stop.
+// Options configure a Publisher. Users, Lag and Allowed may be nil. Members also reports the nodes that start and stop.
 type Options struct {
 	Config         destinations.Events
 	Broker         broker.Broker // has the topics, and has replayed its journal
 	Syntax         address.Syntax
 	Users, Members Source
+	Lag            lag.Source
 	Logger         *slog.Logger
 	// Allowed returns an error while some node could not read the stored format of events. Nothing is stored until it
 	// succeeds.
@@ -75,7 +77,7 @@ func New(o Options) (*Publisher, error) {
 	}
 	p.logs.held.Store(o.Allowed != nil)
 	p.presence = presenceTracker{
-		config: config, journal: admission.Journal(), memory: &p.memory,
+		config: config, lag: o.Lag, journal: admission.Journal(), memory: &p.memory,
 		published: map[string]bool{}, states: map[Subject]*presence{},
 	}
 	for _, eventType := range []string{userOnline, roomOccupied, memberJoined} {

@@ -76,7 +76,7 @@ func (o *offlineEntries) shed(bytes int) {
 		if !found {
 			return
 		}
-		recent := r.Now().Sub(entry.since) < r.ForgetAfter
+		recent := !r.graceOver(r.Now().Sub(entry.since), r.ForgetAfter)
 		freed := 0
 		err := r.change(entry.url, 0, func(current *engine.Entry) (*engine.Entry, error) {
 			if current == nil || current.Live || current.Absent && recent && r.HasSession(current.Runtime) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/engine"
+	"github.com/hyroute/hyroute/node/internal/lag"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -81,12 +82,17 @@ func (rc *Reconciler) takeDue() (due []address.Address) {
 	for runtime, since := range rc.suspects {
 		if cutOff {
 			rc.suspects[runtime] = now // a partitioned node cannot tell which runtimes are disconnected
-		} else if now.Sub(since) >= rc.registry.AbsentAfter {
+		} else if rc.registry.graceOver(now.Sub(since), rc.registry.AbsentAfter) {
 			delete(rc.suspects, runtime)
 			due = append(due, runtime)
 		}
 	}
 	return due
+}
+
+// graceOver reports whether a runtime that has been away for so long has used up a grace period.
+func (r *Registry) graceOver(away, length time.Duration) bool {
+	return lag.Grace{Since: time.Now().Add(-away), Length: length, Lag: r.Lag}.Over()
 }
 
 // check disconnects the live entries of a runtime that is connected to no node, if this node is assigned to that

@@ -11,6 +11,7 @@ import (
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/engine"
 	"github.com/hyroute/hyroute/node/internal/audit"
+	"github.com/hyroute/hyroute/node/internal/lag"
 	"github.com/hyroute/hyroute/node/internal/refusal"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -33,6 +34,7 @@ type Config struct {
 	AnswerSize  int           // the most bytes of an answer that lists entries
 	AbsentAfter time.Duration // how long a runtime may lack a socket until its entries become disconnected
 	ForgetAfter time.Duration // how long such a runtime can resume its session
+	Lag         lag.Source    // delays both; may be nil
 	KeepEntry   time.Duration // how long a disconnected entry is kept
 
 	Connected     func(runtime address.Address) bool                     // the runtime is connected to some node

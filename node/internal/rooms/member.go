@@ -7,6 +7,7 @@ import (
 
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/auth"
+	"github.com/hyroute/hyroute/node/internal/lag"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -44,9 +45,9 @@ type member struct {
 
 	heard     time.Time
 	timeout   timeoutWatch
-	doubted   bool        // there is a reason to probe it soon
-	absence   *time.Timer // runs during the grace period
-	loggedOut bool        // the last review found no valid login and no grace period
+	doubted   bool       // there is a reason to probe it soon
+	absence   *lag.Timer // runs during the grace period
+	loggedOut bool       // the last review found no valid login and no grace period
 	removed   bool
 	unreserve func()
 }

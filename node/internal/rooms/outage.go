@@ -43,16 +43,15 @@ func (w *failoverWatch) excusedUntil() time.Time {
 // graceStart returns from when to count the wait for a member that has been missing since a time. That is later if the
 // node has lagged, the service was paused or cut off, or the cluster has failed over.
 func (s *Service) graceStart(since time.Time) time.Time {
-	start := since
-	if s.options.GraceExtension != nil {
-		start = since.Add(s.options.GraceExtension(since))
-	}
-	start = later(start, s.outages.ExcusedUntil())
+	start := later(s.options.Lag.Start(since), s.outages.ExcusedUntil())
 	if c := s.options.Cluster; c != nil {
 		return later(start, c.failovers.excusedUntil())
 	}
 	return start
 }
+
+// delay is the lag.Source of graceStart.
+func (s *Service) delay(since time.Time) time.Duration { return s.graceStart(since).Sub(since) }
 
 func later(a, b time.Time) time.Time {
 	if a.After(b) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
+	"github.com/hyroute/hyroute/node/internal/lag"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -69,42 +70,30 @@ func (m *member) synced(socketMode string) {
 	}
 }
 
+// beginAbsence starts the grace period. A sync or the acknowledgement of a later packet ends it. A reconnection does
+// not, because the runtime may be a reloaded page, which is in no room. The period counts from the new socket's last
+// progress, because both may be waiting behind a backlog, and never from before Service.graceStart.
 func (m *member) beginAbsence() {
-	now := time.Now()
-	m.awaitReturn(now, now)
+	s := m.room.service
+	var moved time.Time
+	link := func(start time.Time, _ time.Duration) (time.Time, time.Duration) {
+		c := m.feed.out.Connection()
+		connected := c.Refresh()
+		if connected {
+			moved = later(moved, c.Progress().MovedAt)
+		}
+		return later(start, moved), m.graceLength() // the new socket may be on a longer link
+	}
+	after := func(delay time.Duration, f func()) func() bool { return s.after(delay, f).Stop }
+	grace := lag.Grace{Since: time.Now(), Length: m.graceLength(), Lag: s.delay, Link: link}
+	m.absence = grace.Await(after, func() { s.evict(m, roomwire.ReasonLost) })
 }
 
-// awaitReturn runs the grace period from start. A sync or the acknowledgement of a later packet ends it. A reconnection
-// does not, because the runtime may be a reloaded page, which is in no room. The period counts from the new socket's
-// last progress, because both may be waiting behind a backlog, and never from before Service.graceStart. since is the
-// time of the disconnect.
-func (m *member) awaitReturn(since, start time.Time) {
-	s, c := m.room.service, m.feed.out.Connection()
-	grace := max(s.options.Grace, m.timeout.lease)
-	end := start.Add(c.Progress().Grace(grace))
-	var timer *time.Timer
-	timer = s.after(time.Until(end), func() {
-		if m.absence != timer {
-			return
-		}
-		connected := c.Refresh()
-		progress := c.Progress() // the new socket may be on a longer link
-		if connected {
-			start = later(start, progress.MovedAt)
-		}
-		start = later(start, s.graceStart(since))
-		if time.Since(start) < progress.Grace(grace) {
-			m.awaitReturn(since, start)
-		} else {
-			s.evict(m, roomwire.ReasonLost)
-		}
-	})
-	m.absence = timer
+func (m *member) graceLength() time.Duration {
+	return m.feed.out.Connection().Progress().Grace(max(m.room.service.options.Grace, m.timeout.lease))
 }
 
 func (m *member) endAbsence() {
-	if m.absence != nil {
-		m.absence.Stop()
-		m.absence = nil
-	}
+	m.absence.Stop()
+	m.absence = nil
 }

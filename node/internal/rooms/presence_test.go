@@ -58,7 +58,7 @@ func TestEndlessLagKeepsAnAbsentMemberForOneMoreMinute(t *testing.T) {
 		s, _, b, _ := newWatchedPair()
 		var stuck lag.Watch
 		stuck.Mark()
-		s.options.GraceExtension = stuck.Extension
+		s.options.Lag = stuck.Extension
 		s.locked(b.disconnected)
 		s.runFor(lag.MaxExtension + defaultGrace - time.Second)
 		s.locked(func() {

@@ -35,8 +35,8 @@ type Options struct {
 	Budget     *budget.Budget
 	Grace      time.Duration // how long a member may be disconnected; default 4 s
 	MaxMembers int           // per room; default 2,048
-	// GraceExtension returns by how much the node's lag delays a grace period. It may be nil.
-	GraceExtension func(since time.Time) time.Duration
+	// Lag is that of the node. It may be nil.
+	Lag lag.Source
 	// Prekey returns a runtime's signed prekey, for the member list. It may be nil.
 	Prekey func(runtime address.Address) (prekey string, connected bool)
 	// OpensLog reports whether a room has a log whose secret has this check value. It may be nil.

@@ -41,6 +41,10 @@ func play(t *testing.T, story story) {
 	testbed.Check(t, err)
 	t.Cleanup(func() { backend.Close() })
 	t.Logf("%d clients, %d B/s, tokens: %v, only late: %v", story.clients, story.speed, story.tokens, story.onlyLate)
+	var departures observer
+	if story.tokens {
+		departures.observeEvents(t, s.neighbour)
+	}
 	began := time.Now()
 	c := gather(t, backend, story.clients, s.connectClient)
 	t.Logf("the crowd arrived in %v", time.Since(began).Round(time.Millisecond))
@@ -61,6 +65,7 @@ func play(t *testing.T, story story) {
 	if story.onlyLate {
 		require(t, "lateness fails no send", sendErrors)
 		require(t, "lateness discards no state", c.forEach((*client).checkNotWarned))
+		require(t, "no observer reports a client that returns in time", errors.Join(departures.take()...))
 		for round := 1; round <= c.rounds; round++ {
 			require(t, "lateness loses no message", c.checkRound(round))
 		}

@@ -41,7 +41,10 @@ func startSite(t *testing.T, story story) *site {
 	s.network = &memnet.Network{WrapPipe: s.processor.wrapPipe}
 	s.config.Listen = nodeAddress
 	if story.tokens {
-		s.config.Settings = &destinations.Config{Auth: destinations.Auth{JWT: &destinations.JWT{Secret: secret}}}
+		s.config.Settings = &destinations.Config{
+			Auth:   destinations.Auth{JWT: &destinations.JWT{Secret: secret}},
+			Events: destinations.Events{Publish: []string{"users", "members"}},
+		}
 	}
 	s.node = bubble.StartOn(t, s.network, s.config)
 	s.neighbour = s.node.Connect(host.Options{TokenFunc: s.tokenFunc("neighbour", func() {})})
@@ -71,7 +74,9 @@ func (s *site) tokenFunc(user string, delay func()) func(context.Context) (strin
 	if !s.tokens {
 		return nil
 	}
-	rights := []destinations.Right{{Pattern: "#", Send: true, Consume: true, CreateAddress: true}}
+	rights := []destinations.Right{
+		{Pattern: "#", Send: true, Consume: true, CreateAddress: true}, {Pattern: "$SYS.events.#", Consume: true},
+	}
 	return func(context.Context) (string, error) {
 		delay()
 		return auth.Token{User: user, Expires: time.Now().Add(24 * time.Hour), Rights: rights}.Sign([]byte(secret))
