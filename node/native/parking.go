@@ -56,6 +56,13 @@ func (s *Service) parkingTime() time.Duration {
 // ofTemporaryQueue reports whether the queue is the client's own, so that nobody else could take its messages.
 func (cons *consumer) ofTemporaryQueue() bool { return strings.HasPrefix(cons.at, "temp-queue:") }
 
+// noteRecreated records that the node had forgotten the consumer's temporary queue, with whatever was sent to it.
+func (cons *consumer) noteRecreated() {
+	if losses := broker.LossesOf(cons.source); losses != nil && cons.ofTemporaryQueue() {
+		losses.Revise()
+	}
+}
+
 func (cons *consumer) park(since time.Time) {
 	s := cons.service
 	supported := broker.SetAbsent(cons.queue, true)
