@@ -109,6 +109,9 @@ func (r *request) startConsumer(
 		cons.release()
 		return nil, err
 	}
+	if from.Temporary && from.Effect == destinations.Made {
+		cons.noteRecreated()
+	}
 	if cons.observes {
 		broker.SetAbsent(cons.queue, true)
 	}
