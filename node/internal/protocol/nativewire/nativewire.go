@@ -34,8 +34,9 @@ func TTL(m *broker.Message) int64 {
 // Properties returns a message's properties as a client receives them.
 func Properties(m *broker.Message) message.Properties {
 	p := message.Properties{
-		ContentType: m.ContentType, Text: m.Text, ReplyTo: m.ReplyTo, CorrelationID: m.CorrelationID, Group: m.Group,
-		LastValue: m.LastValue, Retain: m.Stored,
+		ContentType: m.ContentType, Text: m.Text, ReplyTo: m.ReplyTo, Group: m.Group,
+		CorrelationID: correlationText(m.CorrelationID),
+		LastValue:     m.LastValue, Retain: m.Stored,
 		Extended: message.Extended{MessageID: m.ID, MessageType: m.Type, Timestamp: m.Timestamp},
 	}
 	for _, h := range m.Headers {
@@ -65,9 +66,10 @@ func Transit(m *broker.Message, attempt int) *message.Transit {
 // Message builds a message, as sent by user, from untrusted input. The caller sets its destination.
 func Message(p *message.Properties, body []byte, user string) (*broker.Message, error) {
 	m := &broker.Message{
-		Body: body, Text: p.Text, ContentType: p.ContentType, CorrelationID: p.CorrelationID, ReplyTo: p.ReplyTo,
-		QoS:    1,
-		Retain: p.Retain, Group: p.Group, LastValue: p.LastValue, User: user,
+		Body: body, Text: p.Text, ContentType: p.ContentType, ReplyTo: p.ReplyTo,
+		CorrelationID: correlationData(p.CorrelationID),
+		QoS:           1,
+		Retain:        p.Retain, Group: p.Group, LastValue: p.LastValue, User: user,
 		ID: p.MessageID, Type: p.MessageType, Timestamp: p.Timestamp,
 	}
 	if priority := p.MessagePriority; priority != nil {
