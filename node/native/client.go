@@ -37,7 +37,8 @@ type client struct {
 	replaced    bool          // another run seems to have connected, so only a request of this run ends the absence
 	recheck     *recheck
 
-	temporariesEnd *lag.Timer // deletes the temporary queues; nil unless they are parked
+	temporariesEnd *lag.Timer                    // deletes the temporary queues; nil unless they are parked
+	isolating      atomic.Pointer[sessionSender] // the consumer that has sent a suspect, if any
 }
 
 // currentLogin holds a client's latest login, so that the guards of its consumers keep working after a reconnect.
