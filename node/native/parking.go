@@ -32,7 +32,7 @@ func (s *Service) depart(c *client, since time.Time) {
 		if (cons.plain || cons.ofTemporaryQueue()) && cons.parked == nil {
 			cons.park(since)
 		}
-		if cons.parked == nil {
+		if cons.parked == nil || cons.closing.Load() { // a closing consumer is never renewed
 			c.drop(cons)
 		}
 	}
