@@ -27,7 +27,9 @@ func (d destination) consume(
 	if err := checkConcurrency(o.Concurrency); err != nil {
 		return nil, err
 	}
-	handle := func(head *message.DestinationDelivery, body []byte) error { return handler(newDelivered(head, body)) }
+	handle := func(head *message.DestinationDelivery, body []byte) error {
+		return handler(d.runtime.delivered(head, body))
+	}
 	c, err := d.runtime.layers.queues.Consume(ctx, d.name, handle, queues.Options(o), observer.Wanted(ctx))
 	if err != nil {
 		return nil, publicError(err)

@@ -48,6 +48,8 @@ type Delivered struct {
 	// Values has every header with its type: string, bool, int8, int16, int, int64, float32 or float64. It is separate
 	// from Properties.Values, which would override changes to Headers when Properties are passed on to another send.
 	Values map[string]any
+
+	runtime *Runtime // sends the Reply; nil without ReplyTo
 }
 
 // IsCBOR reports whether the content type is application/cbor.
@@ -115,7 +117,7 @@ func (r *Runtime) Topic(name string) Topic {
 }
 
 // TemporaryQueue creates a queue for replies, which is deleted when the runtime closes. Pass its Address in
-// Properties.ReplyTo.
+// Properties.ReplyTo. Queue.Request does all this by itself.
 func (r *Runtime) TemporaryQueue(ctx context.Context) (Queue, error) {
 	name, err := r.layers.queues.Temporary(ctx)
 	if err != nil {
@@ -182,11 +184,7 @@ func (d destination) send(ctx context.Context, value any, given []Properties) er
 	if batch, ok := value.(*sendbatch.Batch); ok {
 		return d.sendBatch(ctx, batch)
 	}
-	var p Properties
-	if len(given) > 0 {
-		p = given[0]
-	}
-	request, body, err := d.encode(value, p)
+	request, body, err := d.encode(value, firstProperties(given))
 	if err != nil {
 		return err
 	}

@@ -24,6 +24,8 @@ type Client struct {
 	answered  atomic.Bool   // the queue service has answered at least once, so it exists
 	changes   atomic.Uint64 // counts the changes through which a reply may be lost
 
+	answers answers
+
 	consuming     context.Context // ends when no more handlers may start
 	stopConsuming context.CancelFunc
 
@@ -35,7 +37,9 @@ type Client struct {
 
 // New returns a client, which opens its endpoint on first use.
 func New(port layer.Port) *Client {
-	cl := &Client{port: port, working: map[*Consumer]bool{}}
+	cl := &Client{working: map[*Consumer]bool{}}
+	cl.port = answersPort{port, &cl.answers}
+	cl.answers.client = cl
 	cl.consuming, cl.stopConsuming = context.WithCancel(context.Background())
 	cl.endpoint = sync.OnceValues(func() (layer.Endpoint, error) {
 		e, err := port.Open(port.Self().Runtime + "/destinations")

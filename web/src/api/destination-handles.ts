@@ -1,6 +1,6 @@
 import { aborted, deferred, onAbort } from "../base/async.ts";
-import { rejection } from "../base/errors.ts";
-import { defaultDeadline, duration } from "../base/options.ts";
+import { HyrouteError, rejection } from "../base/errors.ts";
+import { badOption, defaultDeadline, duration } from "../base/options.ts";
 import { encodeValue, ownedBytes } from "../base/value.ts";
 import type { Port } from "../layers/port.ts";
 import type { DestinationService, Outgoing } from "../layers/queues/destination-service.ts";
@@ -11,6 +11,9 @@ import type {
   Delivered,
   Handler,
   PublishOptions,
+  QueueMessage,
+  QueueRequestOptions,
+  RequestQueue,
   Topic,
 } from "../layers/queues/destinations.ts";
 
@@ -24,17 +27,20 @@ export class DestinationHandles {
     this.#service = service;
   }
 
-  get(kind: string, name: string): BrowsableQueue & Topic {
-    const send = (value: unknown, options?: PublishOptions) => this.#send(kind, name, value, options);
-    const consume = async (handler: Handler, { ...options }: ConsumeOptions = {}) =>
+  get(kind: string, name: string): RequestQueue & Topic {
+    const send = async (value: unknown, options?: PublishOptions) =>
+      this.#send(kind, name, value, options).result.promise;
+    const subscribe = async (handler: Handler, { ...options }: ConsumeOptions = {}) =>
       this.#service().consume(kind, name, handler, options);
     return {
       address: async () => this.#service().address(kind, name),
       send,
-      consume,
+      request: (value, options) => this.#request(name, value, options) as Promise<Delivered<never>>,
+      consume: (handler: (message: QueueMessage) => unknown, options) =>
+        subscribe(typeof handler === "function" ? (message) => handler(this.#withReply(message)) : handler, options),
       browse: (options) => this.#browse(kind, name, { ...options }),
       publish: send,
-      subscribe: consume,
+      subscribe,
     };
   }
 
@@ -46,17 +52,81 @@ export class DestinationHandles {
     yield* this.#service().browse(kind, name, options);
   }
 
-  async #send(kind: string, name: string, value: unknown, options: PublishOptions = {}): Promise<void> {
-    const { deadline, signal, headers, ttl, properties: typed, ...properties } = options;
+  #send(kind: string, name: string, value: unknown, options: PublishOptions = {}, role?: "reply"): Outgoing {
     const target = `${kind} ${name}`;
+    const message = this.#capture(target, value, options, role);
+    const { result, signal, due } = message;
+    this.#service().send(kind, name, message);
+    // Once the message is posted, the request enforces the deadline and knows more about the cause.
+    const cancel = this.#port.after(
+      due - this.#port.now(),
+      () => message.posted || result.reject(rejection("expired", target, false, this.#port.node().error)),
+    );
+    const forget = signal && onAbort(signal, () => result.reject(aborted(target, signal, message.posted)));
+    const end = (): void => {
+      cancel();
+      forget?.();
+    };
+    result.promise.then(end, end);
+    return message;
+  }
+
+  async #request(name: string, value: unknown, { timeout, ...options }: QueueRequestOptions = {}): Promise<Delivered> {
+    const port = this.#port;
+    const { signal, replyTo, correlationId }: PublishOptions = options;
+    const given = replyTo ?? correlationId;
+    if (given !== undefined) throw badOption("replyTo and correlationId of a request", "left out", given);
+    const target = this.#service().address("queue", name);
+    const deadline = Math.min(
+      duration("deadline", options.deadline) ?? timeout ?? defaultDeadline,
+      duration("timeout", timeout) ?? Infinity,
+    );
+    const withdrawal = new AbortController();
+    const captured = this.#capture(target, value, { ...options, deadline }, "request");
+    const message = { ...captured, signal: withdrawal.signal };
+    const answer = deferred<Delivered>();
+    let code = "expired";
+    const cancel = port.after(deadline, () =>
+      answer.reject(rejection(code, target, message.posted, port.node().error)),
+    );
+    const forget = signal && onAbort(signal, () => answer.reject(aborted(target, signal, message.posted)));
+    const confirmed = (): void => {
+      code = "no-answer";
+    };
+    this.#service().request(name, message, { target, answer }).then(confirmed, answer.reject);
+    try {
+      return await answer.promise;
+    } catch (error) {
+      withdrawal.abort();
+      throw error;
+    } finally {
+      cancel();
+      forget?.();
+    }
+  }
+
+  // Not enumerable, so that a handler can pass on the properties in send(value, { ...message }).
+  #withReply(message: Delivered): QueueMessage {
+    const reply = async (value: unknown, options?: PublishOptions): Promise<void> => {
+      const { from, replyTo, correlationId = message.messageId } = message;
+      if (!replyTo) throw new HyrouteError("bad-address", `message from ${from} has no replyTo, so it is no request`);
+      const kind = /^(?:temp-)?topic:/.test(replyTo) ? "topic" : "queue";
+      const sent = this.#send(kind, replyTo, value, { ...(correlationId && { correlationId }), ...options }, "reply");
+      return this.#service().awaitReply(replyTo, sent);
+    };
+    return Object.defineProperty(message, "reply", { value: reply }) as QueueMessage;
+  }
+
+  #capture(target: string, value: unknown, options: PublishOptions, role: Outgoing["role"]): Outgoing {
+    const { deadline, signal, headers, ttl, properties: typed, ...properties } = options;
     const limit = duration("deadline", deadline) ?? defaultDeadline;
     if (signal?.aborted) throw aborted(target, signal);
     const body = encodeValue(value ?? null);
-    const result = deferred();
-    const message: Outgoing = {
+    return {
       properties,
       signal,
-      result,
+      role,
+      result: deferred(),
       headers: headers && entriesOf(headers),
       typed: entriesOf(typed ?? {}),
       ttl: duration("ttl", ttl, true),
@@ -66,19 +136,6 @@ export class DestinationHandles {
       due: this.#port.now() + limit,
       posted: false,
     };
-    // Once the message is posted, the request enforces the deadline and knows more about the cause.
-    const cancel = this.#port.after(
-      limit,
-      () => message.posted || result.reject(rejection("expired", target, false, this.#port.node().error)),
-    );
-    const forget = signal && onAbort(signal, () => result.reject(aborted(target, signal, message.posted)));
-    try {
-      this.#service().send(kind, name, message);
-      await result.promise;
-    } finally {
-      cancel();
-      forget?.();
-    }
   }
 }
 

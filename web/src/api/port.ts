@@ -57,6 +57,7 @@ export class RuntimePort implements Port {
   readonly inboxes = new WeakSet<Inbox>();
   /** Rules out datagrams and feeds on the socket. They bypass the core, which applies the policy. */
   hasPolicy = false;
+  takesMissed?: (topic: string | undefined) => boolean;
   readonly hibernation: Hibernation | undefined;
   readonly #options: PortOptions;
   readonly #run = Math.random().toString(36).slice(2);
@@ -227,6 +228,8 @@ export class RuntimePort implements Port {
   }
 
   warn(warning: Warning): void {
+    const taken = warning.code === "missed" && this.takesMissed?.(warning.topic);
+    if (taken) return;
     // Lost data and a hanging program must not go unseen.
     if (warning.code === "undelivered" || warning.code === "slow-handler") this.#options.emitter.warnVisibly(warning);
     else this.#options.emitter.emit("warning", warning);

@@ -8,6 +8,7 @@ import { type Body, formCbor, formJson, formText } from "../../base/value.ts";
 import { runOf, setUp } from "../hibernation.ts";
 import type { Layer, Port, TimeLimit } from "../port.ts";
 import { closeTime, sleep, withFreshLogin, within } from "../waiting.ts";
+import { Answers, type Caller } from "./answers.ts";
 import { readPages } from "./browse.ts";
 import { QueueConsumer, type SavedConsumer } from "./consumer.ts";
 import { isCborType } from "./delivered.ts";
@@ -30,6 +31,10 @@ const contentTypes: Readonly<Record<number, string>> = {
   [formCbor]: "application/cbor",
 };
 
+// The largest body that stays in the lane of the acknowledgements on any link. host/internal/queues/reply.go has the
+// same value.
+const maxQuickReply = 1024;
+
 /** A message for a queue or topic, as captured at the call. */
 export interface Outgoing extends Body {
   readonly properties: Omit<Properties, "headers" | "ttl" | "properties">;
@@ -40,6 +45,8 @@ export interface Outgoing extends Body {
   /** When the deadline passes, on the port's clock. */
   readonly due: number;
   readonly result: Deferred<void>;
+  /** A request expires at `due`. A reply is still taken while the runtime closes. */
+  readonly role: "request" | "reply" | undefined;
   /** The node may have the message. */
   posted: boolean;
 }
@@ -53,6 +60,7 @@ export class DestinationService implements Layer {
   // The sends that are under way, or that wait for a Blob.
   readonly #sending = new Set<Outgoing>();
   readonly #sends: SendOrder;
+  #answers: Answers | undefined;
   #holdsResources = false;
   // Why no more calls are taken. Sends that were taken go on until the requests end.
   #closed: HyrouteError | undefined;
@@ -82,7 +90,8 @@ export class DestinationService implements Layer {
   /** Sends a message and settles its `result`. */
   send(kind: string, name: string, message: Outgoing): void {
     const at = this.address(kind, name);
-    if (this.#closed) throw this.#closed;
+    const closed = message.role === "reply" ? this.#requests.ended : this.#closed;
+    if (closed) throw closed;
     const { form, bytes, properties, headers, ttl, result } = message;
     const contentType = properties.contentType ?? contentTypes[form];
     if (form === formCbor && !isCborType(contentType)) {
@@ -114,14 +123,47 @@ export class DestinationService implements Layer {
     }
   }
 
+  /** Sends a request once its answer can arrive. The caller's `answer` gets any failure. */
+  async request(name: string, message: Outgoing, caller: Caller): Promise<void> {
+    if (this.#closed) throw this.#closed;
+    this.#answers ??= new Answers(this.#port, {
+      create: (slot) => this.#createTemporary(slot),
+      consume: (at, handler, slot) => this.#consume(at, handler, {}, slot),
+    });
+    Object.assign(message.properties, await this.#answers.add(caller));
+    this.send("queue", name, message);
+    await message.result.promise;
+  }
+
+  /**
+   * Waits for a reply that was sent, unless it is small and needs no permission: the job's acknowledgement then follows
+   * it, so the handler may go on. It is no error if the caller's temporary queue is gone or full.
+   */
+  async awaitReply(replyTo: string, { bytes, result }: Outgoing): Promise<void> {
+    if (!replyTo.startsWith("temp-")) return result.promise;
+    const sent = result.promise.catch((error: HyrouteError) => {
+      if (error.reason !== "not-found" && error.reason !== "queue-full") throw error;
+    });
+    if (bytes instanceof Promise || bytes.length > maxQuickReply || !this.#port.node().connected) return sent;
+    sent.catch((cause) =>
+      this.#port.warn({ code: "undelivered", text: `a reply may be lost: ${cause.message}`, cause }),
+    );
+  }
+
   async consume(kind: string, name: string, handler: Handler, options: ConsumeOptions): Promise<Consumer> {
     const at = this.address(kind, name);
     if (typeof handler !== "function") throw badOption(`${at}: handler`, "a function", handler);
-    const start = (slot?: Slot<SavedConsumer>): Promise<Consumer> => this.#consume(at, handler, options, slot);
-    return setUp(this.#port, "consumer", options.durable || at, start);
+    const start = (slot?: Slot<SavedConsumer>): Promise<QueueConsumer> => this.#consume(at, handler, options, slot);
+    const consumer = await setUp(this.#port, "consumer", options.durable || at, start);
+    return { close: (how) => consumer.close(how ?? {}) };
   }
 
-  async #consume(at: string, handler: Handler, options: ConsumeOptions, slot?: Slot<SavedConsumer>): Promise<Consumer> {
+  async #consume(
+    at: string,
+    handler: Handler,
+    options: ConsumeOptions,
+    slot?: Slot<SavedConsumer>,
+  ): Promise<QueueConsumer> {
     const port = this.#port;
     // The request names the consumer's address, which depends on the node's domain.
     const waits = !port.self().final || this.#loggingIn;
@@ -133,7 +175,7 @@ export class DestinationService implements Layer {
     void consumer.released.promise.then(() => this.#consumers.delete(consumer));
     if (slot?.saved) void consumer.resume();
     else await consumer.start(this.#loggingIn && port.node().opening ? this.#ready(at) : undefined);
-    return { close: (how) => consumer.close(how ?? {}) };
+    return consumer;
   }
 
   browse(kind: string, name: string, options: BrowseOptions): AsyncIterable<Delivered> {
@@ -216,6 +258,7 @@ export class DestinationService implements Layer {
 
   #refuse(error: HyrouteError): void {
     this.#closed = error;
+    this.#answers?.stop(error);
     for (const consumer of this.#consumers) consumer.stop();
   }
 
@@ -224,6 +267,8 @@ export class DestinationService implements Layer {
     const place = this.#sends.add();
     const encode = (): Uint8Array => {
       message.posted = true;
+      if (message.role === "request")
+        head.ttl = Math.min(message.ttl || Infinity, Math.max(1, Math.floor(due - this.#port.now())));
       // The ID lets the node recognise a retry.
       return concat([line({ ...head, id: place.id, afterId: place.previous?.id }), body]);
     };

@@ -1,0 +1,122 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import WebSocket from "ws";
+import { collect, open, sharedNode } from "./clients.mjs";
+import { freePort, startNode } from "./message-node.mjs";
+
+const node = sharedNode();
+const echo = (message) => message.reply(message.value);
+
+test("replicas answer requests through one queue for answers, and duplicates are dropped", async (t) => {
+  const warnings = [];
+  const me = await node.join(t, { warning: (warning) => warnings.push(warning) });
+  const replyTo = new Set();
+  for (const replica of ["a", "b"]) {
+    await (await node.join(t)).queue("replicas").consume(async (message) => {
+      replyTo.add(message.replyTo);
+      await message.reply(message.value, { headers: { replica } });
+      await message.reply("a duplicate");
+    });
+  }
+  const values = Array.from({ length: 20 }, (_, n) => ({ n, text: "x".repeat(200 * n) }));
+  const answers = await Promise.all(values.map((value) => me.queue("replicas").request(value)));
+  assert.deepEqual(
+    answers.map(({ value }) => value),
+    values,
+  );
+  assert.equal(new Set(answers.map(({ headers }) => headers.replica)).size, 2);
+  assert.equal(replyTo.size, 1);
+  assert.deepEqual(warnings, []);
+});
+
+test("a request fails at its deadline, and is not handled later", async (t) => {
+  const [me, worker] = [await node.join(t), await node.join(t)];
+  const queue = me.queue("expiring");
+  // The second request outlasts the first one's time to live.
+  for (const [value, options] of [
+    ["first", { deadline: 2000 }],
+    ["second", { timeout: 2000, ttl: 1 }],
+  ]) {
+    await assert.rejects(queue.request(value, options), { code: "no-answer", maybe: true });
+  }
+  const handled = [];
+  await worker.queue("expiring").consume((message) => {
+    handled.push(message.value);
+    return echo(message);
+  });
+  await queue.request("fresh");
+  assert.deepEqual(handled, ["fresh"]);
+});
+
+test("a signal and close free the callers, and replies to them fail no job", async (t) => {
+  const warnings = [];
+  const [me, worker] = [await node.join(t), await node.join(t, { warning: (warning) => warnings.push(warning) })];
+  const [begun, gone, replied] = [collect(2), collect(), collect(2)];
+  const handler = async (message) => {
+    begun.add();
+    await gone;
+    replied.add(await message.reply("x".repeat(message.value)).catch((error) => error));
+  };
+  await worker.queue("gone").consume(handler, { concurrency: 2 });
+  const controller = new AbortController();
+  const aborted = assert.rejects(me.queue("gone").request(1, { signal: controller.signal }), { code: "aborted" });
+  const closed = assert.rejects(me.queue("gone").request(100_000), { code: "closed", maybe: true });
+  await begun;
+  controller.abort();
+  await Promise.all([aborted, me.close(), closed]);
+  await assert.rejects(me.queue("gone").request(1), { code: "closed" });
+  gone.add();
+  assert.deepEqual(await replied, [undefined, undefined]);
+  await worker.close();
+  assert.deepEqual(warnings, []);
+});
+
+test("a small reply does not wait for the node, and still leaves when its runtime closes", async (t) => {
+  let socket;
+  class Kept extends WebSocket {
+    constructor(url, protocol) {
+      super(url, protocol);
+      socket = this;
+    }
+  }
+  const [me, worker] = [await node.join(t), await node.join(t, { WebSocket: Kept })];
+  const replied = collect();
+  await worker.queue("quick").consume(async (message) => {
+    socket.pause();
+    void worker.close();
+    await echo(message);
+    socket.resume();
+    replied.add();
+  });
+  assert.equal((await me.queue("quick").request("apples")).value, "apples");
+  await replied;
+});
+
+test("bad input names its cause", async (t) => {
+  const me = await node.join(t);
+  const queue = me.queue("mistakes");
+  await assert.rejects(queue.request(1, { replyTo: "mine" }), { code: "bad-option", message: /replyTo/ });
+  await assert.rejects(queue.request(1, { deadline: -1 }), { code: "bad-option", message: /deadline/ });
+  await assert.rejects(me.queue("").request(1), { code: "bad-address" });
+  const failure = collect();
+  await queue.consume((message) => echo(message).catch(failure.add));
+  await queue.send("no request");
+  assert.match((await failure)[0].message, /has no replyTo/);
+});
+
+test("a restart of the node fails the waiting requests, and no later ones", async (t) => {
+  const port = await freePort();
+  let running = await startNode(port);
+  const [me, worker] = [await open(t, running.url), await open(t, running.url)];
+  t.after(() => running.stop());
+  const begun = collect();
+  await worker.queue("restart").consume((message) => (message.value === "lost" ? begun.add() : echo(message)));
+  const lost = assert.rejects(me.queue("restart").request("lost"), { code: "session-reset", maybe: true });
+  await begun;
+  await running.stop();
+  const restarted = startNode(port);
+  const meanwhile = me.queue("restart").request("meanwhile");
+  running = await restarted;
+  await lost;
+  assert.equal((await meanwhile).value, "meanwhile");
+});
