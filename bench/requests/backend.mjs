@@ -8,7 +8,7 @@ import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
 
-/** @type {Record<string, (address: string) => Promise<void>>} Each loads only its own library. */
+/** @type {Record<string, (address: string, queue: boolean) => Promise<void>>} Each loads only its own library. */
 const backends = {
   async socketio(address) {
     const { Server } = await import("socket.io");
@@ -18,20 +18,24 @@ const backends = {
     await once(http.listen(Number(port), host), "listening");
   },
 
-  async nats(address) {
+  async nats(address, queue) {
     globalThis.WebSocket ??= (await import("ws")).WebSocket;
     const { wsconnect } = await import("@nats-io/nats-core");
     const connection = await wsconnect({ servers: `ws://${address}` });
-    connection.subscribe("backend", { callback: (_, message) => message.respond(message.string()) });
+    connection.subscribe("backend", {
+      queue: queue ? "backend" : undefined,
+      callback: (_, message) => message.respond(message.string()),
+    });
     await connection.flush();
   },
 
-  async hyroute(address) {
+  async hyroute(address, queue) {
     const entry = createRequire(new URL("../../web/package.json", import.meta.url)).resolve("hyroute");
     const { connect } = await import(pathToFileURL(entry).href);
     const me = await connect(`ws://${address}/ws`, { domain: "localhost", name: "backend" });
     // As the server in docs/socket-io.md.
     me.on("message", async (message) => message.reply(message.value), { concurrency: 64 });
+    if (queue) await me.queue("backend").consume((message) => message.reply(message.value), { concurrency: 64 });
     await me.ready;
   },
 };
@@ -40,8 +44,8 @@ const inspector = new Session();
 let profilePath = "";
 
 const calls = {
-  /** @param {{ protocol: string, address: string }} target */
-  serve: ({ protocol, address }) => backends[protocol](address),
+  /** @param {{ protocol: string, address: string, queue: boolean }} target */
+  serve: ({ protocol, address, queue }) => backends[protocol](address, queue),
 
   /** @param {string} path */
   async startProfile(path) {

@@ -43,6 +43,15 @@ func connectHyroute(ctx context.Context, at target, frames *frameCounter) (clien
 		}
 		return answer.Text(), nil
 	}
+	if at.Queue {
+		ask = func(ctx context.Context, text string) (string, error) {
+			answer, err := me.Queue(backendName).Request(ctx, text)
+			if err != nil {
+				return "", err
+			}
+			return answer.Text(), nil
+		}
+	}
 	return ask, me.Ready(ctx)
 }
 

@@ -67,6 +67,7 @@ func run() error {
 	}
 	printCosts(subjects)
 	printRatios(subjects)
+	printQueueRatios(subjects)
 	printFailures(subjects)
 	return nil
 }

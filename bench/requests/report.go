@@ -72,11 +72,33 @@ var comparisons = []struct {
 	{"A Go backend and the node, over the same with NATS", "hyroute-go", "nats-go", totalCPU},
 }
 
-func printRatios(subjects []*subject) {
+func turnsByName(subjects []*subject) map[string][]turn {
 	turnsOf := map[string][]turn{}
 	for _, s := range subjects {
 		turnsOf[s.name] = s.turns
 	}
+	return turnsOf
+}
+
+// printQueueRatios compares the CPU time of backend and server together, and the median delay.
+func printQueueRatios(subjects []*subject) {
+	turnsOf := turnsByName(subjects)
+	printHead("A request through a queue", "Over one to an address", "Over NATS's queue group")
+	for _, backend := range []struct{ title, language string }{{"Node.js", "js"}, {"Go", "go"}} {
+		queued := turnsOf["hyroute-"+backend.language+"-queue"]
+		addressed := turnsOf["hyroute-"+backend.language]
+		grouped := turnsOf["nats-"+backend.language+"-queue"]
+		row := func(title string, f figure) {
+			fmt.Printf("| %s, with a %s backend | %s | %s |\n",
+				title, backend.title, formatRatio(f, queued, addressed), formatRatio(f, queued, grouped))
+		}
+		row("CPU time of backend and server", totalCPU)
+		row("Median delay", median)
+	}
+}
+
+func printRatios(subjects []*subject) {
+	turnsOf := turnsByName(subjects)
 	printHead("CPU time for a request", "Clients without WebRTC", "Clients that try WebRTC")
 	for _, c := range comparisons {
 		relayed := formatRatio(c.cost, turnsOf[c.ours], turnsOf[c.theirs])

@@ -25,7 +25,7 @@ const (
 	natsRole    = "nats-server"
 )
 
-// backendName is the backend's name on a node, and its subject in NATS. backend.mjs has it too.
+// backendName is the backend's name or queue on a node, and its subject in NATS. backend.mjs has it too.
 const backendName = "backend"
 
 // A target tells clients and backends where and how to connect.
@@ -33,6 +33,7 @@ type target struct {
 	Protocol string `json:"protocol"`
 	Address  string `json:"address"`
 	WebRTC   bool   `json:"webRTC"`
+	Queue    bool   `json:"queue"`
 }
 
 func playRole(ctx context.Context, role string, arguments []string) error {
@@ -82,13 +83,21 @@ func serve(ctx context.Context, at target) error {
 		if err != nil {
 			return err
 		}
-		_, err = connection.Subscribe(backendName, func(m *natsclient.Msg) { m.Respond(m.Data) })
+		group := "" // none
+		if at.Queue {
+			group = backendName
+		}
+		_, err = connection.QueueSubscribe(backendName, group, func(m *natsclient.Msg) { m.Respond(m.Data) })
 		return errors.Join(err, connection.Flush())
 	}
 	me, err := host.Connect(ctx, "ws://"+at.Address+"/ws", host.Options{
 		Domain: "localhost", Name: backendName, Loopback: true, Listener: func(m *host.Message) { m.Reply(m.Raw()) },
 	})
 	if err != nil {
+		return err
+	}
+	if at.Queue {
+		_, err = me.Queue(backendName).Consume(ctx, func(m *host.Delivered) error { return m.Reply(m.Text()) })
 		return err
 	}
 	return me.Ready(ctx)

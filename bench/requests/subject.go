@@ -30,6 +30,7 @@ type setup struct {
 	name      string
 	protocol  string
 	goBackend bool
+	queue     bool // requests go through a queue, or a queue group of NATS
 	webRTC    bool // the clients try direct connections
 }
 
@@ -41,6 +42,10 @@ var setups = []setup{
 	{name: "hyroute-go", protocol: viaHyroute, goBackend: true},
 	{name: "hyroute-js-webrtc", protocol: viaHyroute, webRTC: true},
 	{name: "hyroute-go-webrtc", protocol: viaHyroute, goBackend: true, webRTC: true},
+	{name: "nats-js-queue", protocol: viaNATS, queue: true},
+	{name: "nats-go-queue", protocol: viaNATS, goBackend: true, queue: true},
+	{name: "hyroute-js-queue", protocol: viaHyroute, queue: true},
+	{name: "hyroute-go-queue", protocol: viaHyroute, goBackend: true, queue: true},
 }
 
 func allNames() (names []string) {
@@ -95,7 +100,7 @@ func (s *subject) start(ctx context.Context) error {
 	if s.backend, err = remote.Start(backend, nil, os.Stderr); err != nil {
 		return err
 	}
-	at := target{Protocol: s.protocol, Address: address, WebRTC: s.webRTC}
+	at := target{Protocol: s.protocol, Address: address, WebRTC: s.webRTC, Queue: s.queue}
 	if err := s.backend.Call(ctx, "serve", nil, at); err != nil {
 		return err
 	}
