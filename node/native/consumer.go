@@ -76,7 +76,7 @@ func (cons *consumer) sender() sender {
 // end closes the consumer, and returns its messages to their queue.
 func (cons *consumer) end() {
 	if cons.parked != nil {
-		cons.parked.expiry.stop()
+		cons.parked.expiry.Stop()
 	}
 	defer cons.release()
 	if !cons.hasJobs() {
@@ -141,7 +141,7 @@ func fail(d *broker.Delivery, how broker.Outcome, reason string, followers []*br
 
 // revision returns message.DestinationAnswer.Revision, and has a passive client ask again when that changes.
 func (cons *consumer) revision() uint64 {
-	if !cons.ofTopic {
+	if !cons.ofTopic && !cons.ofTemporaryQueue() {
 		return 0
 	}
 	losses := broker.LossesOf(cons.source)
@@ -157,6 +157,9 @@ func (cons *consumer) revision() uint64 {
 // missed returns message.DestinationAnswer.Missed. A client that does not confirm it counts as told by the revision.
 func (cons *consumer) missed(revision uint64, confirms bool) bool {
 	losses := broker.LossesOf(cons.source)
+	if losses != nil && cons.ofTemporaryQueue() {
+		return losses.Untold()
+	}
 	if losses == nil || !cons.durable {
 		return false
 	}
