@@ -13,6 +13,7 @@ import { hangTimeout, Stage } from "./stage.mjs";
  * @property {RegExp} serving What a run prints once it serves.
  * @property {RegExp} [waiting] What it prints while the last run is still there. Default: `serving`.
  * @property {(peer: import("./crowd.mjs").Peer) => Promise<import("./crowd.mjs").Action | undefined>} prepare
+ * @property {number} [deploys] How many there are of each order. Default: 1.
  * @property {(run: Program) => Promise<unknown>} [stop] Ends a run in good order. Default: SIGTERM.
  * @property {(error: any) => boolean} [mayFailInCrash] Whether the page allows a crash to cause this failure.
  * @property {(run: Program, crowd: Crowd) => Promise<unknown>} [check] Checks further promises after each step.
@@ -37,11 +38,15 @@ const nameReservation = 10_000;
  */
 export async function putToWork(t, setUp) {
   const stage = await new Stage(t).open();
-  const story = new Story(stage, await setUp(stage));
+  const guide = await setUp(stage);
+  const story = new Story(stage, guide);
+  const deploys = async (step, order) => {
+    for (let i = 0; i < (guide.deploys ?? 1); i++) await story.deploy(step, order);
+  };
   const steps = {
     "delay does not grow with the crowd": (step) => story.grow(step),
-    "a new run starts beside the old one": (step) => story.deploy(step, "beside"),
-    "a new run starts after the old one": (step) => story.deploy(step, "after"),
+    "a new run starts beside the old one": (step) => deploys(step, "beside"),
+    "a new run starts after the old one": (step) => deploys(step, "after"),
     "the program crashes": (step) => story.crash(step),
     "the node restarts": () => story.restartNode(),
   };

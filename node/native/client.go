@@ -39,6 +39,7 @@ type client struct {
 
 	temporariesEnd *lag.Timer                    // deletes the temporary queues; nil unless they are parked
 	isolating      atomic.Pointer[sessionSender] // the consumer that has sent a suspect, if any
+	requests       atomic.Uint32                 // counts them, as a sign of life
 }
 
 // currentLogin holds a client's latest login, so that the guards of its consumers keep working after a reconnect.
@@ -194,6 +195,7 @@ func (s *Service) markAbsent(c *client) {
 
 // heard records a client's request. runID is empty if the request does not name its run.
 func (s *Service) heard(c *client, runID string) {
+	c.requests.Add(1)
 	if runID == c.runID {
 		c.replaced = false
 	}

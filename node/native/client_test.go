@@ -111,7 +111,10 @@ func TestAwayForAMoment(t *testing.T) {
 		expect(t, p.taken(), "other 4")
 		time.Sleep(absenceGrace)
 		expect(t, p.taken())
-		time.Sleep(firstIsolation) // they are suspects, and wait for the job that the other consumer runs
+		time.Sleep(2 * firstIsolation) // they are suspects, and wait for the job that the other consumer runs
+		expect(t, p.taken())
+		consume(t, s, other, "other", "", "q", 10) // until it shows that it is alive
+		time.Sleep(aliveCheck)
 		expect(t, p.taken(), "other 2 again", "other 3 again")
 	})
 }

@@ -13,6 +13,8 @@ import (
 // four times as long after each further crash with an unknown cause.
 const firstIsolation = 5 * time.Second
 
+const aliveCheck = time.Second
+
 // An isolation keeps a consumer's other deliveries away from a suspect. sessionSender.mu guards it.
 type isolation struct {
 	suspect uint64      // the number of the latest suspect that was sent, until it is settled
@@ -47,17 +49,29 @@ func (s *sessionSender) isolates(next *broker.Delivery) bool {
 		s.retryLater() // another consumer of this client has a suspect
 	}
 	if i.timer == nil {
-		i.timer = time.AfterFunc(firstIsolation<<(2*(suspicion-1)), func() { s.waiveIsolation(suspicion) })
+		i.timer = time.AfterFunc(firstIsolation<<(2*(suspicion-1)), func() {
+			s.waiveIfAlive(suspicion, s.cons.client.requests.Load())
+		})
 	}
 	return true
 }
 
-func (s *sessionSender) waiveIsolation(suspicion int) {
+// waiveIfAlive ends the wait once the client has made a further request. If it has crashed, more deliveries would only
+// hide the cause.
+func (s *sessionSender) waiveIfAlive(suspicion int, requests uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.isolation.timer = nil
-	s.isolation.waived = max(s.isolation.waived, suspicion)
-	s.send()
+	i := &s.isolation
+	switch {
+	case i.timer == nil: // it was stopped
+	case s.cons.client.requests.Load() == requests:
+		i.timer.Stop()
+		i.timer = time.AfterFunc(aliveCheck, func() { s.waiveIfAlive(suspicion, requests) })
+	default:
+		i.stopTimer()
+		i.waived = max(i.waived, suspicion)
+		s.send()
+	}
 }
 
 // noteSettled ends an isolation whose suspect has gone. mu is held.
