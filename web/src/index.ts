@@ -29,7 +29,7 @@ export type { Explanation } from "./core/questions.ts";
 export type { Listener } from "./api/inbox.ts";
 export type { BrowsableQueue, BrowseOptions, CloseOptions, PropertyValue } from "./layers/queues/destinations.ts";
 export type { Consumer, ConsumeOptions, Delivered, Handler, Properties, PublishOptions, Queue, Topic } from "./layers/queues/destinations.ts";
-export type { QueueMessage, QueueRequestOptions, RequestQueue } from "./layers/queues/destinations.ts";
+export type { QueueMessage, QueueRequestOptions } from "./layers/queues/destinations.ts";
 export type { Message } from "./base/message.ts";
 export type { Restored } from "./storage/saved-session.ts";
 export type { MessageType, Value } from "./base/content.ts";

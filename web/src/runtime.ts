@@ -8,7 +8,7 @@ import type { StreamOptions, StreamSent, StreamSource, StreamTarget } from "./la
 import { warnIfUnknown } from "./base/unknown-names.ts";
 import { encodeValue } from "./base/value.ts";
 import type { JoinOptions, Room } from "./layers/rooms/types.ts";
-import type { BrowsableQueue, RequestQueue, Topic } from "./layers/queues/destinations.ts";
+import type { BrowsableQueue, Topic } from "./layers/queues/destinations.ts";
 import { Endpoint } from "./api/endpoint.ts";
 import { HyrouteError } from "./base/errors.ts";
 import { fingerprint } from "./base/fingerprint.ts";
@@ -137,8 +137,8 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
   }
 
   /** A queue on the node, by name or URI (`queue:///orders`). An invalid name rejects with `bad-address` on use. */
-  queue<Name extends NameIn<App, "queues">>(name: Name): RequestQueue<ValueIn<App, "queues", Name>> {
-    return this.#destinations.get("queue", name) as RequestQueue<Untyped>;
+  queue<Name extends NameIn<App, "queues">>(name: Name): BrowsableQueue<ValueIn<App, "queues", Name>> {
+    return this.#destinations.get("queue", name) as BrowsableQueue<Untyped>;
   }
 
   /** A topic or pattern that matches declared ones. It has the values of all of them. */

@@ -13,7 +13,6 @@ import type {
   PublishOptions,
   QueueMessage,
   QueueRequestOptions,
-  RequestQueue,
   Topic,
 } from "../layers/queues/destinations.ts";
 
@@ -27,7 +26,7 @@ export class DestinationHandles {
     this.#service = service;
   }
 
-  get(kind: string, name: string): RequestQueue & Topic {
+  get(kind: string, name: string): BrowsableQueue & Topic {
     const send = async (value: unknown, options?: PublishOptions) =>
       this.#send(kind, name, value, options).result.promise;
     const subscribe = async (handler: Handler, { ...options }: ConsumeOptions = {}) =>

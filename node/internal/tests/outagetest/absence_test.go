@@ -12,6 +12,7 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/server"
 )
 
@@ -88,6 +89,13 @@ func TestTemporaryQueueLastsThroughAnOutageOrWarns(t *testing.T) {
 				if got := int(received.Load()) - 1; got != c.wants || (warnings.Load() == 1) != c.warns {
 					t.Errorf("got %d answers and %d warnings", got, warnings.Load())
 				}
+				testbed.Check(t, me.Close())
+				time.Sleep(time.Second)
+				for _, kind := range []budget.Kind{budget.AbsentSubscribers, budget.Addresses, budget.Messages} {
+					if left := node.Services().Budget.UsedBy(kind); left != 0 {
+						t.Errorf("%d bytes of %v are left", left, kind)
+					}
+				}
 			})
 		})
 	}
@@ -111,7 +119,13 @@ func TestVanishedClientsKeepNoNewOnesOut(t *testing.T) {
 		first := fill(t, node, router)
 		router.PointAt(unreachable)
 		router.Cut()
-		time.Sleep(12 * time.Second)
+		time.Sleep(time.Second)
+		memory := node.Services().Budget
+		cached := memory.UsedBy(budget.DepartedClients) // by the node's own runtime, which fills the cache's share
+		time.Sleep(11 * time.Second)
+		if more := memory.UsedBy(budget.DepartedClients) - cached; more > 0 {
+			t.Errorf("their sessions have not made way: %d bytes too many", more)
+		}
 		second := fill(t, node, node.StartRouter())
 		t.Logf("admitted %d, and then %d", first, second)
 		if second < first*87/100 {

@@ -103,13 +103,19 @@ export interface Queue<T = unknown> {
   consume(handler: Handler<T>, options?: ConsumeOptions): Promise<Consumer>;
 }
 
-/** A queue whose waiting messages can be read. */
+/** The queue that a runtime returns. */
 export interface BrowsableQueue<T = unknown> extends Queue<T> {
   /** Yields the waiting messages in delivery order, and leaves them in the queue. */
   browse(options?: BrowseOptions): AsyncIterable<Delivered<T>>;
+  /**
+   * Sends a value, and resolves with the answer that a consumer gives with `reply`. Rejects with `no-answer` at the
+   * deadline. A request that no consumer has begun by then expires.
+   */
+  request<Answer = unknown>(value: T, options?: QueueRequestOptions): Promise<Delivered<Answer>>;
+  consume(handler: (message: QueueMessage<T>) => unknown, options?: ConsumeOptions): Promise<Consumer>;
 }
 
-/** Options of `RequestQueue.request`, which sets `replyTo` and `correlationId` itself. */
+/** Options of `BrowsableQueue.request`, which sets `replyTo` and `correlationId` itself. */
 export interface QueueRequestOptions extends Omit<PublishOptions, "replyTo" | "correlationId"> {
   /** Milliseconds from the call within which the answer must arrive. Default `timeout`, or else 30,000. */
   deadline?: number;
@@ -124,16 +130,6 @@ export interface QueueMessage<T = unknown> extends Delivered<T> {
    * `bad-address` if there is no `replyTo`, but not if the caller has gone.
    */
   reply(value: unknown, options?: PublishOptions): Promise<void>;
-}
-
-/** The queue that `Runtime.queue` returns. Its consumers can answer requests. */
-export interface RequestQueue<T = unknown> extends BrowsableQueue<T> {
-  /**
-   * Sends a value, and resolves with the answer that a consumer gives with `reply`. Rejects with `no-answer` at the
-   * deadline. A request that no consumer has begun by then expires.
-   */
-  request<Answer = unknown>(value: T, options?: QueueRequestOptions): Promise<Delivered<Answer>>;
-  consume(handler: (message: QueueMessage<T>) => unknown, options?: ConsumeOptions): Promise<Consumer>;
 }
 
 /** A topic on the node: each message goes to every subscriber. */
