@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"time"
 
+	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -26,7 +28,11 @@ func (q Queue) Request(ctx context.Context, value any, given ...Properties) (*De
 	if err != nil {
 		return nil, err
 	}
-	answer, err := q.runtime.layers.queues.Request(ctx, request, body)
+	timeLeft := layer.DefaultTimeout
+	if deadline, bounded := ctx.Deadline(); bounded {
+		timeLeft = time.Until(deadline)
+	}
+	answer, err := q.runtime.layers.queues.Request(ctx, request, body, timeLeft)
 	if err != nil {
 		return nil, publicError(err)
 	}

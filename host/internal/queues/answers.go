@@ -43,8 +43,12 @@ type caller struct {
 	end    context.CancelCauseFunc
 }
 
-// Request sends a message, and waits for the answer with its correlation ID.
-func (cl *Client) Request(ctx context.Context, request *message.DestinationRequest, body []byte) (Answer, error) {
+// Request sends a message, and waits for the answer with its correlation ID. timeLeft is that of ctx, if it has a
+// deadline, and otherwise layer.DefaultTimeout.
+func (cl *Client) Request(
+	ctx context.Context, request *message.DestinationRequest, body []byte, timeLeft time.Duration,
+) (Answer, error) {
+	due := cl.port.Now().Add(timeLeft)
 	ctx, cancel := cl.port.WithDeadline(ctx)
 	defer cancel()
 	ctx, end := context.WithCancelCause(ctx)
@@ -65,7 +69,7 @@ func (cl *Client) Request(ctx context.Context, request *message.DestinationReque
 	}
 	request.ReplyTo = at
 	request.CorrelationID = rand.Text() // one responder must not be able to answer for another
-	limitTTL(ctx, request)
+	limitTTL(request, due.Sub(cl.port.Now()))
 	c := &caller{end: end}
 	cl.answers.add(request.CorrelationID, c)
 	sendErr := cl.Send(ctx, request, body)
@@ -93,12 +97,8 @@ func (cl *Client) Request(ctx context.Context, request *message.DestinationReque
 }
 
 // limitTTL lets a request expire when its caller stops waiting.
-func limitTTL(ctx context.Context, request *message.DestinationRequest) {
-	deadline, bounded := ctx.Deadline()
-	if !bounded {
-		deadline = time.Now().Add(layer.DefaultTimeout)
-	}
-	left := max(time.Until(deadline).Milliseconds(), 1)
+func limitTTL(request *message.DestinationRequest, timeLeft time.Duration) {
+	left := max(timeLeft.Milliseconds(), 1)
 	if request.TTL == 0 || left < request.TTL {
 		request.TTL = left
 	}
