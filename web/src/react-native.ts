@@ -3,6 +3,7 @@ import { HyrouteError } from "./base/errors.ts";
 
 export { escapeName, escapePattern } from "./base/escape.ts";
 export { fingerprint } from "./base/fingerprint.ts";
+export { PermanentError } from "./base/permanent-error.ts";
 export { HyrouteError, unsupported as connect, unsupported as load, unsupported as receiveFile };
 
 export function isSupported(): boolean {

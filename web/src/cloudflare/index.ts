@@ -18,6 +18,7 @@ export { HyrouteError } from "../base/errors.ts";
 export { escapeName, escapePattern } from "../base/escape.ts";
 export { fingerprint } from "../base/fingerprint.ts";
 export type { Message } from "../base/message.ts";
+export { PermanentError } from "../base/permanent-error.ts";
 export type { Runtime } from "../runtime.ts";
 export type { AlarmInfo } from "./alarms.ts";
 export { connect, type OneShotOptions, request, send } from "./client.ts";
