@@ -81,8 +81,10 @@ func (d *Delivered) Decode(v any) error {
 type ConsumeOptions struct {
 	// Durable names a subscription that collects messages while the runtime is offline. The subscription belongs to the
 	// runtime's key.
-	Durable  string
-	Credit   int // messages to prefetch; 0: 64
+	Durable string
+	// Credit is a fixed number of messages to prefetch, up to 4,096. With 0 the number follows the handler's pace and
+	// the round trip, and a slow worker gives back the jobs that it has not begun.
+	Credit   int
 	Priority int // consumers with a higher priority are served first
 	// Concurrency is how many handlers may run at once; 0 means 1. Messages of one Group still run one at a time.
 	Concurrency int

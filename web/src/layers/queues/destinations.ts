@@ -59,7 +59,10 @@ export interface Delivered<T = unknown> extends Omit<Properties, "ttl" | "delay"
 export interface ConsumeOptions {
   /** Names a subscription that keeps collecting while this runtime is away. It belongs to the runtime's key. */
   durable?: string;
-  /** How many unacknowledged messages the node sends ahead. Default 64, or `concurrency` if that is higher. */
+  /**
+   * A fixed number of messages to prefetch, up to 4,096. By default the number follows the handler's pace and the round
+   * trip, and a slow worker gives back the jobs that it has not begun.
+   */
   credit?: number;
   /** Consumers with a higher priority are served first. */
   priority?: number;
