@@ -2,6 +2,7 @@ package feed
 
 import (
 	"slices"
+	"time"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
@@ -28,6 +29,7 @@ type Feed struct {
 	lazyInFlight  int  // how many of them are lazy
 	bytesInFlight int
 	lazyBytes     int
+	detourEnd     time.Time // see detourTime
 
 	// Connection.mu guards these fields.
 	awaitsWindow bool // the feed is in Connection.waiting

@@ -1,6 +1,10 @@
 package feed
 
-import "github.com/hyroute/hyroute/internal/congestion"
+import (
+	"time"
+
+	"github.com/hyroute/hyroute/internal/congestion"
+)
 
 // A Path is the way that a feed's packets take. Only one path keeps their order, so a feed has all its packets in
 // flight on the same one.
@@ -25,21 +29,39 @@ const (
 // minLargeRecord is what the slowest link moves in under a second.
 const minLargeRecord = 6 << 10
 
+// A change of path costs a round trip. On a long link, a large record therefore takes the packets around it to the bulk
+// lane. The feed returns to the socket at its next pause, or after detourTime.
+const (
+	longRoundTrip     = 20 * time.Millisecond
+	detourTime        = time.Minute
+	maxDetourInFlight = 64 // replaces MaxInFlight
+)
+
 // largeRecord returns the size above which a record is not written to the socket. A session splits it, so that other
 // traffic can pass, and a page sees progress.
 func (f *Feed) largeRecord() int {
 	return min(max(f.connection.Progress().PacketSize(), minLargeRecord), maxSocketPacket)
 }
 
+func (f *Feed) startsLarge(b *Backlog) bool {
+	return b.First > minLargeRecord && b.First > f.largeRecord()
+}
+
+// needsDetour reports whether the next record is a large one on a long link.
+func (f *Feed) needsDetour(b *Backlog) bool {
+	return f.startsLarge(b) && f.connection.Progress().RoundTrip >= longRoundTrip
+}
+
+func (f *Feed) onDetour() bool { return f.path == OverBulkLane && time.Now().Before(f.detourEnd) }
+
 // preferredPath returns the path that suits the next packet.
 func (f *Feed) preferredPath(b *Backlog) Path {
-	large := b.First > minLargeRecord && b.First > f.largeRecord()
 	switch {
 	case f.index == 0 && b.Bulk:
 		return OverBulkLane
 	case f.probing || f.index == 0:
 		return OverSession
-	case f.HasSocket() && !f.key.due && !f.catchingUp && !large:
+	case f.HasSocket() && !f.key.due && !f.catchingUp && !f.startsLarge(b):
 		return OverSocket
 	case b.Bytes > f.largeRecord():
 		return OverBulkLane
@@ -48,12 +70,21 @@ func (f *Feed) preferredPath(b *Backlog) Path {
 }
 
 // choosePath returns the path for the next packet. To change paths, the feed waits until the packets in flight have
-// arrived, because repeating them would add to the traffic.
+// arrived, unless repeating them adds little to the traffic.
 func (f *Feed) choosePath(b *Backlog) Path {
 	preferred := f.preferredPath(b)
+	detour := f.needsDetour(b)
+	if detour {
+		f.detourEnd = time.Now().Add(detourTime)
+	}
 	switch {
 	case len(f.inFlight) == 0 || preferred == f.path:
 		return preferred
+	case detour && f.path == OverSocket && preferred == OverBulkLane && f.bytesInFlight <= b.First/2:
+		f.socket.repeatOn(OverBulkLane)
+		return noPath // until the next round, which begins with the repeats
+	case f.onDetour():
+		return f.path
 	case f.path == OverSocket && f.inFlight[len(f.inFlight)-1].Lazy:
 		f.socket.hurried = true // an empty packet asks for the report
 		return OverSocket
@@ -85,6 +116,7 @@ func (f *Feed) windowOpen(via Path, b *Backlog) bool {
 	c := f.connection
 	quiet := !b.More && b.Bytes <= congestion.SmallMessage
 	few := len(f.inFlight)-f.lazyInFlight < MaxInFlight || f.catchingUp || b.Full
+	few = few || f.onDetour() && len(f.inFlight) < maxDetourInFlight
 	if via == OverSocket && !few {
 		// Packets on the socket are smaller, so full ones are limited only by their bytes. So are those of a quiet feed,
 		// whose reports come late because of the busy ones.

@@ -84,11 +84,17 @@ func (s *socketPath) fallBack() {
 	if !s.active() {
 		return
 	}
-	f := s.feed
-	f.path = OverSession
-	if f.bytesInFlight > minLargeRecord {
-		f.path = OverBulkLane
+	if s.feed.bytesInFlight > minLargeRecord {
+		s.repeatOn(OverBulkLane)
+	} else {
+		s.repeatOn(OverSession)
 	}
+}
+
+// repeatOn moves the packets in flight from the socket to a lane of the session.
+func (s *socketPath) repeatOn(lane Path) {
+	f := s.feed
+	f.path = lane
 	s.repeats = append(s.repeats, f.inFlight...)
 	for _, p := range f.inFlight {
 		f.connection.remove(p)
