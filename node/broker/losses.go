@@ -15,6 +15,7 @@ import (
 // Losses lets a subscriber find out that its subscription lacks messages. It is safe for concurrent use.
 type Losses struct {
 	revision atomic.Uint64
+	ahead    atomic.Bool // places has a loss; changed under mu
 	watcher  atomic.Pointer[func()]
 	scope    atomic.Pointer[Scope] // the latest that history has seen; nil unless permissions are followed
 
@@ -22,6 +23,7 @@ type Losses struct {
 	history *scopeHistory       // nil until it is needed. Pointers keep Losses comparable.
 	untold  bool                // the subscriber has not confirmed the latest loss
 	store   *func(state []byte) // rewrites the queue's entry; nil unless losses are stored
+	places  lossPlaces
 }
 
 // toldProtocol is the protocol whose subscribers can be told of losses.
@@ -49,7 +51,7 @@ func (l *Losses) OnNext(lost func()) { l.watcher.Store(&lost) }
 func (l *Losses) Revise() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.draw()
+	l.lose()
 	if !l.untold {
 		l.untold = true
 		l.save()
@@ -77,6 +79,8 @@ func (l *Losses) Told(revision uint64) {
 	defer l.mu.Unlock()
 	if l.untold && revision == l.Revision() {
 		l.untold = false
+		l.places = lossPlaces{}
+		l.ahead.Store(false)
 		l.save()
 	}
 }
@@ -126,7 +130,7 @@ func (l *Losses) observe(g Guard, syntax address.Syntax) {
 	withdrawn := l.history.withdrawn
 	returned := l.history.change(before, now, syntax)
 	if returned {
-		l.draw()
+		l.lose()
 		l.untold = true
 	}
 	if returned || !slices.Equal(withdrawn, l.history.withdrawn) {
@@ -166,8 +170,9 @@ func (l *Losses) restore(d *journal.Decoder) {
 			d.Strings(&l.history.withdrawn[i])
 		}
 	}
-	if !l.untold {
-		l.revision.Store(0)
+	l.revision.Store(0)
+	if l.untold { // its place is not stored, so it follows all stored messages
+		l.lose()
 	}
 }
 
