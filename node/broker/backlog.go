@@ -59,6 +59,7 @@ func (bl *backlog) enqueue(d *Delivery) {
 	q.lastNumber++
 	d.number = q.lastNumber
 	d.since = q.lastNumber
+	q.losses.enqueued(d.number)
 	if old := bl.withLastValue(d.Message); old != nil {
 		d.number = old.number
 		if old.blocked != nil { // the hint saves insert a search for the position
