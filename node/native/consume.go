@@ -103,6 +103,7 @@ func (r *request) startConsumer(
 		if cons.shared || from.Host != "" {
 			options.Selector = selector
 		}
+		cons.marksLosses = r.Marks && r.Concurrency == 1 && cons.ofTopic && !cons.shared
 		r.chooseSender(cons, from, &options)
 		cons.source, err = cons.queue.Consume(cons.sender(), options)
 	}

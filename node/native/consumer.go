@@ -38,6 +38,10 @@ type consumer struct {
 	// An observer's subscription is always a cache, like a parked one, so that it holds up nobody.
 	observes bool
 
+	marksLosses      bool          // the first delivery behind a loss says so
+	toldRevision     atomic.Uint64 // the latest that an answer had, or that the client was asked to fetch
+	unmarkedRevision atomic.Uint64 // for the next delivery
+
 	survived    bool            // the same run had a consumer here that the node has given up
 	company     company         // set when the client is lost
 	interrupted map[uint64]bool // set when the client leaves: the deliveries that it has begun
@@ -137,33 +141,6 @@ func fail(d *broker.Delivery, how broker.Outcome, reason string, followers []*br
 	for _, follower := range followers {
 		follower.Return(false)
 	}
-}
-
-// revision returns message.DestinationAnswer.Revision, and has a passive client ask again when that changes.
-func (cons *consumer) revision() uint64 {
-	if !cons.ofTopic {
-		return 0
-	}
-	losses := broker.LossesOf(cons.source)
-	if losses == nil {
-		return cons.epoch
-	}
-	if cons.passive {
-		losses.OnNext(cons.client.recheck.request)
-	}
-	return losses.Revision()
-}
-
-// missed returns message.DestinationAnswer.Missed. A client that does not confirm it counts as told by the revision.
-func (cons *consumer) missed(revision uint64, confirms bool) bool {
-	losses := broker.LossesOf(cons.source)
-	if losses == nil || !cons.durable {
-		return false
-	}
-	if !confirms { // compat(0.7.0)
-		losses.Told(revision)
-	}
-	return confirms && losses.Untold()
 }
 
 // followScope lets a subscription notice that a permission has returned.

@@ -71,7 +71,7 @@ func (s *feedSender) Deliver(d *broker.Delivery) {
 	s.all.mu.Lock()
 	defer s.all.mu.Unlock()
 	s.credit--
-	item := s.all.encode(d)
+	item := s.all.encode(encoding{message: d.Message, again: d.Again, revision: s.lossBefore(d)})
 	if reason := sizeProblem(item.Size() + feedwire.MaxItemOverhead); reason != "" {
 		s.service.schedule(s.client.runtime, func() {
 			d.TooLarge(reason)
@@ -116,6 +116,7 @@ func (s *feedSender) grant() {
 	if more > 0 {
 		s.source.Grant(more)
 	}
+	s.noteProgress()
 }
 
 // resizeWindow doubles the window in each round trip, so that only the feed's bytes limit a subscriber that keeps up.

@@ -192,6 +192,7 @@ type plainRequest struct {
 	Revision  any `json:"revision"`
 	Running   any `json:"running"`
 	Final     any `json:"final"`
+	Marks     any `json:"marks"`
 }
 
 // withDestination resolves the request's destination and calls task. A request for another node waits in a separate

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"maps"
 	"math"
 	"math/rand/v2"
 	"sync"
@@ -26,6 +27,7 @@ type sessionSender struct {
 	stalled   *time.Timer // retries the unsent deliveries when there was no room for them
 	outage    outage
 	isolation isolation
+	losses    map[uint64]uint64 // by pending delivery, the revision of a loss before it
 }
 
 func newSessionSender(cons *consumer) *sessionSender {
@@ -58,6 +60,7 @@ func (s *sessionSender) grant() {
 	if more > 0 && s.pull == nil && !s.cons.closing.Load() {
 		s.cons.source.Grant(more)
 	}
+	s.cons.noteProgress()
 }
 
 // grantLater schedules grant. It is for a caller that holds mu and therefore must not call the broker.
@@ -99,10 +102,24 @@ func (s *sessionSender) Deliver(d *broker.Delivery) {
 	}
 	s.number++
 	s.pending[s.number] = d
+	s.markLoss(d)
 	s.unsent = append(s.unsent, s.number)
 	if len(s.unsent) == 1 { // otherwise the first is still waiting for room
 		s.send()
 	}
+}
+
+// markLoss notes a loss before the latest delivery. mu is held.
+func (s *sessionSender) markLoss(d *broker.Delivery) {
+	revision := s.cons.lossBefore(d)
+	if revision == 0 {
+		return
+	}
+	if s.losses == nil {
+		s.losses = map[uint64]uint64{}
+	}
+	maps.DeleteFunc(s.losses, func(number, _ uint64) bool { return s.pending[number] == nil })
+	s.losses[s.number] = revision
 }
 
 // skipTooLarge returns a delivery that is too large to the broker, and grants credit for another one.

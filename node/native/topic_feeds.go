@@ -37,8 +37,9 @@ type topicFeeds struct {
 
 // An encoding identifies the deliveries that look the same to their clients.
 type encoding struct {
-	message *broker.Message
-	again   bool
+	message  *broker.Message
+	again    bool
+	revision uint64
 }
 
 // StartFeeds lets plain subscriptions use feeds until done is closed. It is for the node's own runtime, and must
@@ -68,9 +69,8 @@ func (all *topicFeeds) locked(action func()) {
 }
 
 // encode returns a delivery's item. mu is held.
-func (all *topicFeeds) encode(d *broker.Delivery) *feed.Item {
-	m := d.Message
-	key := encoding{m, d.Again}
+func (all *topicFeeds) encode(key encoding) *feed.Item {
+	m := key.message
 	if item := all.encoded[key]; item != nil {
 		return item
 	}
@@ -78,8 +78,9 @@ func (all *topicFeeds) encode(d *broker.Delivery) *feed.Item {
 		From        string `json:"from"`
 		User        string `json:"user,omitempty"`
 		Redelivered bool   `json:"redelivered,omitempty"`
+		Revision    uint64 `json:"revision,omitempty"`
 		message.Properties
-	}{m.To.String(), m.User, d.Again, nativewire.Properties(m)})
+	}{m.To.String(), m.User, key.again, key.revision, nativewire.Properties(m)})
 	if all.encoded == nil {
 		all.encoded = map[encoding]*feed.Item{}
 	}

@@ -66,6 +66,8 @@ type DestinationRequest struct {
 	// Confirms, for consume, says that the client confirms DestinationAnswer.Missed by an accept with its Revision.
 	Confirms bool   `json:"confirms,omitempty"`
 	Revision uint64 `json:"revision,omitempty"`
+	// Marks, for consume, says that the client obeys DestinationDelivery.Revision.
+	Marks bool `json:"marks,omitempty"`
 
 	Delay    int64    `json:"delay,omitempty"`     // for SendExtended: ms before the message may be delivered
 	Selector string   `json:"selector,omitempty"`  // for ConsumeExtended and browse
@@ -106,6 +108,8 @@ type DestinationDelivery struct {
 	Receipt bool `json:"receipt,omitempty"`
 	// LeaseEnd is the Age up to which the consumer keeps its unsettled messages.
 	LeaseEnd int64 `json:"leaseEnd,omitempty"`
+	// Revision is set if a loss precedes this delivery. A later answer may have the same value, for the same loss.
+	Revision uint64 `json:"revision,omitempty"`
 	Properties
 }
 

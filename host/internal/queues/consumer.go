@@ -45,33 +45,28 @@ type PermanentError struct{ Err error }
 func (e PermanentError) Error() string { return e.Err.Error() }
 func (e PermanentError) Unwrap() error { return e.Err }
 
-// Missed is the warning that a subscriber may lack messages.
-type Missed struct{ Topic string }
-
-func (m *Missed) Error() string { return "a subscriber of " + m.Topic + " may have missed messages" }
-
 // A Consumer receives the messages of a queue or topic until Close, or until its context ends.
 type Consumer struct {
-	client   *Client
-	endpoint layer.Endpoint
-	handler  Handler
-	durable  string
-	shared   bool // the node may give its messages to another consumer
-	observe  bool
-	receipts bool // see message.DestinationRequest
-	lease    *lease
-	revision uint64 // of the last answer; guarded by the lease's lock
-	renewals *renewals
-	refusal  string          // the last one that was reported
-	workers  *workerPool     // nil without concurrency
-	ctx      context.Context // ends when no more handlers may start
-	stop     context.CancelFunc
-	returns  returnedGroups
-	seen     seenDeliveries
-	feed     *topicFeed // nil without receipts
-	closed   sync.Once
-	closing  atomic.Bool
-	holdUp   layer.HoldUpMonitor // not for shared messages, which are jobs that may take long
+	client    *Client
+	endpoint  layer.Endpoint
+	handler   Handler
+	durable   string
+	shared    bool // the node may give its messages to another consumer
+	observe   bool
+	receipts  bool // see message.DestinationRequest
+	lease     *lease
+	revisions revisions
+	renewals  *renewals
+	refusal   string          // the last one that was reported
+	workers   *workerPool     // nil without concurrency
+	ctx       context.Context // ends when no more handlers may start
+	stop      context.CancelFunc
+	returns   returnedGroups
+	seen      seenDeliveries
+	feed      *topicFeed // nil without receipts
+	closed    sync.Once
+	closing   atomic.Bool
+	holdUp    layer.HoldUpMonitor // not for shared messages, which are jobs that may take long
 
 	at              string
 	nodeKeepsJobs   atomic.Bool // see message.DestinationAnswer.KeepsJobs
@@ -169,6 +164,7 @@ func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options
 			Do: "consume", At: at.String(), To: c.endpoint.Address(), Life: c.client.port.Self().Run,
 			Durable: o.Durable, Credit: o.Credit, Priority: o.Priority, Concurrency: max(o.Concurrency, 1),
 			Passive: true, Receipts: c.receipts, Confirms: o.Durable != "", Observe: c.observe,
+			Marks: true,
 		}
 		if term := c.lease.term.Load(); c.shared && term != nil {
 			request.Epoch = term.epoch
@@ -188,25 +184,9 @@ func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options
 		}
 		if err == nil {
 			c.nodeKeepsJobs.Store(answer.KeepsJobs)
-			c.checkRevision(at, &answer)
+			c.checkRevision(&answer)
 		}
 		return answer, err
-	}
-}
-
-// checkRevision warns if the answer to consume shows that a subscriber may have missed messages.
-func (c *Consumer) checkRevision(at address.Destination, answer *message.DestinationAnswer) {
-	revision := answer.Revision
-	if revision == 0 && !c.shared {
-		revision = answer.Epoch // compat(0.6.0)
-	}
-	isFirst := c.lease.term.Load() == nil
-	if (answer.Missed || !isFirst) && revision != 0 && revision != c.revision {
-		c.client.port.Warn(&Missed{Topic: at.String()})
-	}
-	c.revision = revision
-	if answer.Missed {
-		c.notify(&message.DestinationRequest{Revision: revision}, func() {}) // if it fails, the next run is told again
 	}
 }
 
@@ -301,6 +281,7 @@ func (c *Consumer) blocker() any {
 // is not nil, the delivery is returned without running the handler.
 func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err error) {
 	cl := c.client
+	c.checkMark(head)
 	skipped := c.returns.skips(head)
 	if skipped {
 		return

@@ -1,11 +1,14 @@
 package accesstest
 
 import (
+	"crypto/rand"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
@@ -59,8 +62,15 @@ func (r *run) visit(t *testing.T, u *user, key *identity.Key) (told bool) {
 	options := host.Options{Key: key, Token: r.login(u, nil).Token, NoDirect: true}
 	me := must(host.Connect(t.Context(), r.site.nodes[0].URL(), options))
 	events := me.Events(t.Context())
-	ignore := func(*host.Delivered) error { return nil }
-	must(me.Topic(r.prefix+".#").Subscribe(t.Context(), ignore, host.ConsumeOptions{Durable: "mine"}))
+	last := rand.Text()
+	var caughtUp atomic.Bool
+	handle := func(m *host.Delivered) error {
+		caughtUp.CompareAndSwap(false, m.Text() == last)
+		return nil
+	}
+	must(me.Topic(r.prefix+".#").Subscribe(t.Context(), handle, host.ConsumeOptions{Durable: "mine"}))
+	must(0, me.Topic(r.prefix+".other").Publish(t.Context(), last))
+	testbed.Eventually(t, "the messages that precede a warning", caughtUp.Load)
 	me.Close()
 	for event := range events {
 		_, missed := event.(host.Missed)

@@ -14,6 +14,7 @@ import { retry, sleep, withFreshLogin } from "../waiting.ts";
 import { type Job, readJob, toDelivered } from "./delivered.ts";
 import type { CloseOptions, ConsumeOptions, Handler } from "./destinations.ts";
 import { type Grant, Lease } from "./lease.ts";
+import { Losses } from "./losses.ts";
 import { selectorOf } from "./properties.ts";
 import { Renewals } from "./renewals.ts";
 import { type Head, line, type Requests, retryDelay } from "./requests.ts";
@@ -70,13 +71,13 @@ export class QueueConsumer {
   readonly #idle = deferred();
   readonly #withdrawal = new AbortController();
   readonly #seen: SeenDeliveries;
+  readonly #losses: Losses;
   readonly #holdUp: HoldUpMonitor;
   #workers = 0;
   // The unfinished deliveries that the session has acknowledged.
   #acknowledged = 0;
   // Resolves when the latest worker has run out of messages.
   #worked: Promise<void> | undefined;
-  #revision: number | undefined;
   #lastRefusal = "";
   #stopped = false;
   #warnedOfSilence = false;
@@ -96,6 +97,7 @@ export class QueueConsumer {
     this.#at = at;
     this.#handler = inCurrentZone(handler);
     this.#durable = durable;
+    this.#losses = new Losses(port, at);
     this.#concurrency = concurrencyOf(options) ?? 1;
     this.#leased = !!durable || /^(?:temp-)?queue:|::/.test(at);
     this.#holdUp = new HoldUpMonitor(
@@ -127,6 +129,7 @@ export class QueueConsumer {
         selector,
         observe,
         passive: true,
+        marks: true,
         receipts,
         socket: receipts ? port.feedMode?.() : undefined,
         progress: this.#feed.items.stream ? this.#feed.disclose() : undefined,
@@ -134,7 +137,7 @@ export class QueueConsumer {
         running: this.#leased ? this.running : undefined,
         confirms: durable ? true : undefined,
       };
-      return requests.request(at, head, this.#withdrawal.signal).then((grant) => this.#checkRevision(grant));
+      return requests.request(at, head, this.#withdrawal.signal).then((grant) => this.#takeGrant(grant));
     });
     this.#endpoint = port.open(to, (message) => this.#receive(message));
     const holds = (): boolean => this.#leased && this.#workers > 0;
@@ -147,7 +150,7 @@ export class QueueConsumer {
         to,
         terms: this.#acknowledged > 0 ? undefined : terms,
         seen: this.#seen.save(this.#handling),
-        revision: this.#revision,
+        revision: this.#losses.answered,
       }),
       ending: () => ({ to: requests.service, value: line({ do: "close", to }) }),
     });
@@ -225,7 +228,7 @@ export class QueueConsumer {
   // After an interruption, a new consumer under a lease loses nothing, and has the node take back all that is in doubt.
   #takeSaved({ saved, lostAt, discard }: Slot<SavedConsumer>, terms: string): SavedConsumer | undefined {
     const continues = saved?.terms === terms && !(this.#leased && lostAt);
-    if (continues || !this.#leased) this.#revision = saved?.revision;
+    if (continues || !this.#leased) this.#losses.answered = saved?.revision;
     if (continues) return saved;
     discard();
     return undefined;
@@ -272,6 +275,7 @@ export class QueueConsumer {
     this.#workers++;
     for (let next = this.#prefetched.take(); next; next = this.#prefetched.take()) {
       if (next.job.group) this.#prefetched.lock(next);
+      this.#noteLoss(next.job);
       let ours = !this.#returns.skips(next.job) && this.#isOurs(next, 0);
       for (let confirmed = 0; ours === undefined; ours = this.#isOurs(next, confirmed)) {
         if (await this.#renew()) confirmed++;
@@ -283,6 +287,7 @@ export class QueueConsumer {
       next.handled?.();
     }
     this.#workers--;
+    if (this.#workers === 0) this.#losses.warn();
   }
 
   #isOurs({ job, renewals }: Prefetched, confirmed: number): boolean | undefined {
@@ -333,16 +338,22 @@ export class QueueConsumer {
     await retry(this.#port, () => this.#requests.request(this.#at, head), pause).catch(() => undefined);
   }
 
-  // Warns if the answer to a renewal shows that a subscriber may have missed messages.
-  #checkRevision(grant: Grant): Grant {
+  #takeGrant(grant: Grant): Grant {
     const revision = grant.revision ?? (this.#leased ? 0 : (grant.epoch ?? 0)); // compat(0.6.0): the epoch
-    const known = this.#revision ?? (grant.missed ? 0 : revision);
-    const missed = revision !== 0 && revision !== known;
-    this.#revision = revision;
-    const topic = this.#at;
-    if (missed) this.#port.warn({ code: "missed", topic, text: `a subscriber of ${topic} may have missed messages` });
-    if (grant.missed) this.#notify({ revision }).catch(() => undefined); // the next run is then told again
+    this.#losses.answer(revision, grant.missed);
+    // A subscription that was made anew follows the messages that the handler still has of the previous one.
+    if (this.#leased || this.#workers === 0 || grant.epoch === this.#lease.epoch) this.#losses.warn();
+    if (grant.missed) this.#confirmLoss(revision);
     return grant;
+  }
+
+  #noteLoss({ epoch, revision }: Job): void {
+    if (revision || epoch === this.#lease.epoch) this.#losses.reach(revision);
+    if (revision && this.#durable) this.#confirmLoss(revision);
+  }
+
+  #confirmLoss(revision: number): void {
+    this.#notify({ revision }).catch(() => undefined); // the next run is then told again
   }
 
   // Reports each refusal once. A node that cannot be reached is simply asked again.

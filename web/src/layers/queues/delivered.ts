@@ -15,6 +15,8 @@ export interface Job extends Omit<Properties, "headers" | "ttl"> {
   receipt?: boolean;
   /** The consumer's age up to which it keeps its messages. */
   leaseEnd?: number;
+  /** Set if a loss precedes this delivery. */
+  revision?: number;
   from: string;
   user?: string;
   redelivered?: boolean;
@@ -39,8 +41,9 @@ export function readJob(bytes: Uint8Array): Job {
 
 /** Builds the message for a handler. For CBOR the codec must be loaded. Throws `unsupported-payload`. */
 export function toDelivered(job: Job, value: unknown = readValue(job)): Delivered {
-  const { delivery: _delivery, epoch: _epoch, follows: _follows, text: _text, ...properties } = job;
-  const { headers = [], types, messagePriority, receipt: _receipt, leaseEnd: _leaseEnd, ...rest } = properties;
+  const { delivery: _delivery, epoch: _epoch, follows: _follows, text: _text, ...withoutNumbers } = job;
+  const { receipt: _receipt, leaseEnd: _leaseEnd, revision: _revision, ...properties } = withoutNumbers;
+  const { headers = [], types, messagePriority, ...rest } = properties;
   const first = new Map<string, string>();
   const typed: [string, PropertyValue][] = [];
   for (const [i, [key, text]] of headers.entries()) {

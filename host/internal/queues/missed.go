@@ -1,0 +1,65 @@
+package queues
+
+import (
+	"sync"
+
+	"github.com/hyroute/hyroute/runtime/message"
+)
+
+// Missed is the warning that a subscriber may lack messages.
+type Missed struct{ Topic string }
+
+func (m *Missed) Error() string { return "a subscriber of " + m.Topic + " may have missed messages" }
+
+// revisions recognizes a loss that both a delivery and an answer report.
+type revisions struct {
+	mu               sync.Mutex
+	answered, marked uint64
+}
+
+// record stores a revision in one of the two fields, and reports whether it is new.
+func (r *revisions) record(field *uint64, revision uint64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	isNew := revision != 0 && revision != r.answered && revision != r.marked
+	*field = revision
+	return isNew
+}
+
+// checkRevision warns if the answer to consume shows that a subscriber may have missed messages.
+func (c *Consumer) checkRevision(answer *message.DestinationAnswer) {
+	revision := answer.Revision
+	if revision == 0 && !c.shared {
+		revision = answer.Epoch // compat(0.6.0)
+	}
+	term := c.lease.term.Load()
+	isNew := c.revisions.record(&c.revisions.answered, revision)
+	switch {
+	case !isNew, term == nil && !answer.Missed:
+	case term == nil || term.epoch == answer.Epoch || c.shared:
+		c.warnOfLoss()
+	case c.feed != nil: // the handler may still have messages of the previous subscription
+		c.feed.worker.add(job{run: c.warnOfLoss})
+	default:
+		c.workers.add(job{run: c.warnOfLoss})
+	}
+	if answer.Missed {
+		c.notify(&message.DestinationRequest{Revision: revision}, func() {}) // if it fails, the next run is told again
+	}
+}
+
+// checkMark warns if a loss precedes the delivery whose turn has come.
+func (c *Consumer) checkMark(head *message.DestinationDelivery) {
+	if head.Revision == 0 {
+		return
+	}
+	isNew := c.revisions.record(&c.revisions.marked, head.Revision)
+	if isNew {
+		c.warnOfLoss()
+	}
+	if c.durable != "" {
+		c.notify(&message.DestinationRequest{Revision: head.Revision}, func() {})
+	}
+}
+
+func (c *Consumer) warnOfLoss() { c.client.port.Warn(&Missed{Topic: c.at}) }

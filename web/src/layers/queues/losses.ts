@@ -1,0 +1,41 @@
+import type { Port } from "../port.ts";
+
+/** Warns once of each loss, which the node may report both in a delivery and in the answer to a renewal. */
+export class Losses {
+  /** The revision in the latest answer. */
+  answered: number | undefined;
+  readonly #port: Port;
+  readonly #topic: string;
+  #marked = 0;
+  #due = false;
+
+  constructor(port: Port, topic: string) {
+    this.#port = port;
+    this.#topic = topic;
+  }
+
+  /** The first answer is news only with `missed`. */
+  answer(revision: number, missed: boolean | undefined): void {
+    if (missed || this.answered !== undefined) this.#note(revision);
+    this.answered = revision;
+  }
+
+  /** Takes the revision of the delivery whose turn has come. */
+  reach(revision = 0): void {
+    this.#note(revision);
+    this.#marked = revision || this.#marked;
+    this.warn();
+  }
+
+  /** Gives the warning if one is due. */
+  warn(): void {
+    if (!this.#due) return;
+    this.#due = false;
+    const topic = this.#topic;
+    this.#port.warn({ code: "missed", topic, text: `a subscriber of ${topic} may have missed messages` });
+  }
+
+  #note(revision: number): void {
+    this.#due ||= revision !== 0 && revision !== this.answered && revision !== this.#marked;
+  }
+}
