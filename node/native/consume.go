@@ -37,6 +37,7 @@ func (r *request) consume() (answer message.DestinationAnswer, err error) {
 	}
 	answer = message.DestinationAnswer{At: cons.at, Epoch: cons.epoch, Lease: absenceGrace.Milliseconds()}
 	answer.KeepsJobs = cons.hasJobs()
+	answer.Clock = cons.clock()
 	cons.followScope()
 	if cons.passive {
 		answer.Age = cons.lease.age().Milliseconds()
@@ -89,7 +90,7 @@ func (r *request) startConsumer(
 		service: r.service, client: c, to: r.To, lane: lane, at: from.Destination.String(), epoch: newEpoch(),
 		window: min(cmp.Or(max(r.Credit, 0), defaultWindow), maxWindow), guard: guard,
 		address: to, passive: r.Passive, ofTopic: from.Routing == address.Multicast, lease: newLease(),
-		observes: r.Observe, survived: r.Epoch != 0,
+		observes: r.Observe, survived: r.Epoch != 0, skipsExpired: r.SkipsExpired,
 	}
 	cons.transit = transit{budget: r.service.Budget, ofTopic: cons.ofTopic, inLane: inLane}
 	if cons.release, err = r.login.Subscribe(c.subscriptions()); err != nil {

@@ -42,6 +42,9 @@ type consumer struct {
 	toldRevision     atomic.Uint64 // the latest that an answer had, or that the client was asked to fetch
 	unmarkedRevision atomic.Uint64 // for the next delivery
 
+	skipsExpired bool // see message.DestinationRequest
+	doubtful     doubtfulReceipts
+
 	survived    bool            // the same run had a consumer here that the node has given up
 	company     company         // set when the client is lost
 	interrupted map[uint64]bool // set when the client leaves: the deliveries that it has begun
@@ -60,6 +63,8 @@ type sender interface {
 	grant()
 	// settle ends a delivery. reason says why its handler has failed.
 	settle(n uint64, how broker.Outcome, reason string)
+	// settleExpired ends a delivery that has expired before its turn.
+	settleExpired(n uint64)
 	// assumeReceipts accepts the sent deliveries of a consumer that its client closes, unless each needs a request.
 	assumeReceipts()
 	// pause says that the client is away.
@@ -86,6 +91,7 @@ func (cons *consumer) end() {
 	if !cons.hasJobs() {
 		cons.source.Suspend()
 		cons.sender().stop()
+		cons.doubtful.acceptAll()
 		cons.source.Close()
 		return
 	}
@@ -114,6 +120,8 @@ func (cons *consumer) acknowledge(r *message.DestinationRequest) {
 		cons.feed.progress(r.Progress)
 	case r.Revision != 0 && losses != nil:
 		losses.Told(r.Revision)
+	case r.Expired:
+		cons.expire(r.Delivery)
 	default:
 		cons.company = noJobs // the client lives on
 		cons.sender().settle(r.Delivery, outcomeOf(r), r.Reason)

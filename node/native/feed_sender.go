@@ -71,7 +71,7 @@ func (s *feedSender) Deliver(d *broker.Delivery) {
 	s.all.mu.Lock()
 	defer s.all.mu.Unlock()
 	s.credit--
-	item := s.all.encode(encoding{message: d.Message, again: d.Again, revision: s.lossBefore(d)})
+	item := s.all.encode(encoding{d.Message, d.Again, s.lossBefore(d), s.expiryOf(d.Message)})
 	if reason := sizeProblem(item.Size() + feedwire.MaxItemOverhead); reason != "" {
 		s.service.schedule(s.client.runtime, func() {
 			d.TooLarge(reason)
@@ -106,7 +106,7 @@ func (s *feedSender) grant() {
 	defer s.settling.Unlock()
 	s.all.mu.Lock()
 	s.granting = false
-	handled := s.pending.takeThrough(s.handled)
+	handled := s.takeHandled(s.handled)
 	s.resizeWindow(len(handled))
 	more := s.room()
 	s.credit += more

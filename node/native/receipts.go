@@ -38,10 +38,15 @@ func (s *sessionSender) acceptByReceipt(number uint64) {
 	s.cons.settling.Lock()
 	defer s.cons.settling.Unlock()
 	d := s.take(number)
-	if d != nil {
-		d.Accept()
-		s.grant()
+	if d == nil {
+		return
 	}
+	if s.cons.mayBeSkipped(d) {
+		s.cons.acceptLater(number, d)
+	} else {
+		d.Accept()
+	}
+	s.grant()
 }
 
 // assumeReceipts accepts the sent deliveries of a consumer that its client closes. Their receipts may still be under

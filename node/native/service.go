@@ -193,6 +193,9 @@ type plainRequest struct {
 	Running   any `json:"running"`
 	Final     any `json:"final"`
 	Marks     any `json:"marks"`
+	Expired   any `json:"expired"`
+
+	SkipsExpired any `json:"skipsExpired"`
 }
 
 // withDestination resolves the request's destination and calls task. A request for another node waits in a separate

@@ -226,6 +226,11 @@ func (s *sessionSender) settle(n uint64, how broker.Outcome, reason string) {
 	} else {
 		fail(d, how, reason, followers)
 	}
+	s.proceed()
+}
+
+// proceed follows the settling of a delivery.
+func (s *sessionSender) proceed() {
 	if s.cons.closing.Load() {
 		s.finishClosing()
 	} else {

@@ -40,6 +40,7 @@ type encoding struct {
 	message  *broker.Message
 	again    bool
 	revision uint64
+	expires  int64
 }
 
 // StartFeeds lets plain subscriptions use feeds until done is closed. It is for the node's own runtime, and must
@@ -79,8 +80,9 @@ func (all *topicFeeds) encode(key encoding) *feed.Item {
 		User        string `json:"user,omitempty"`
 		Redelivered bool   `json:"redelivered,omitempty"`
 		Revision    uint64 `json:"revision,omitempty"`
+		Expires     int64  `json:"expires,omitempty"`
 		message.Properties
-	}{m.To.String(), m.User, key.again, key.revision, nativewire.Properties(m)})
+	}{m.To.String(), m.User, key.again, key.revision, key.expires, nativewire.Properties(m)})
 	if all.encoded == nil {
 		all.encoded = map[encoding]*feed.Item{}
 	}

@@ -68,6 +68,10 @@ type DestinationRequest struct {
 	Revision uint64 `json:"revision,omitempty"`
 	// Marks, for consume, says that the client obeys DestinationDelivery.Revision.
 	Marks bool `json:"marks,omitempty"`
+	// SkipsExpired, for consume, says that the client obeys DestinationDelivery.Expires.
+	SkipsExpired bool `json:"skipsExpired,omitempty"`
+	// Expired, for return, says that the client has skipped the delivery for that reason.
+	Expired bool `json:"expired,omitempty"`
 
 	Delay    int64    `json:"delay,omitempty"`     // for SendExtended: ms before the message may be delivered
 	Selector string   `json:"selector,omitempty"`  // for ConsumeExtended and browse
@@ -108,6 +112,8 @@ type DestinationDelivery struct {
 	Receipt bool `json:"receipt,omitempty"`
 	// LeaseEnd is the Age up to which the consumer keeps its unsettled messages.
 	LeaseEnd int64 `json:"leaseEnd,omitempty"`
+	// Expires is the DestinationAnswer.Clock from which no handler may get the message.
+	Expires int64 `json:"expires,omitempty"`
 	// Revision is set if a loss precedes this delivery. A later answer may have the same value, for the same loss.
 	Revision uint64 `json:"revision,omitempty"`
 	Properties
@@ -130,6 +136,8 @@ type DestinationAnswer struct {
 	Lease int64 `json:"lease,omitempty"`
 	// Age, in the answer to consume, is the time in ms since the consumer's epoch began.
 	Age int64 `json:"age,omitempty"`
+	// Clock, in the answer to consume, is the node's time in ms at which this answer arrives at the earliest.
+	Clock int64 `json:"clock,omitempty"`
 	// Revision, in the answer to consume or flow, changes whenever a subscription may have missed messages. 0 means no
 	// change.
 	Revision uint64 `json:"revision,omitempty"`

@@ -56,6 +56,7 @@ type Consumer struct {
 	receipts  bool // see message.DestinationRequest
 	lease     *lease
 	revisions revisions
+	clock     nodeClock
 	renewals  *renewals
 	refusal   string          // the last one that was reported
 	workers   *workerPool     // nil without concurrency
@@ -164,7 +165,7 @@ func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options
 			Do: "consume", At: at.String(), To: c.endpoint.Address(), Life: c.client.port.Self().Run,
 			Durable: o.Durable, Credit: o.Credit, Priority: o.Priority, Concurrency: max(o.Concurrency, 1),
 			Passive: true, Receipts: c.receipts, Confirms: o.Durable != "", Observe: c.observe,
-			Marks: true,
+			Marks: true, SkipsExpired: true,
 		}
 		if term := c.lease.term.Load(); c.shared && term != nil {
 			request.Epoch = term.epoch
@@ -178,12 +179,14 @@ func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options
 			request.Do = message.ConsumeExtended
 			request.Selector = o.Selector
 		}
+		asked := c.client.port.Now()
 		answer, err := c.client.Ask(ctx, request, nil)
 		if request.To != c.endpoint.Address() {
 			continue // the runtime had guessed its domain wrong
 		}
 		if err == nil {
 			c.nodeKeepsJobs.Store(answer.KeepsJobs)
+			c.clock.set(&answer, asked, c.client.port.Now())
 			c.checkRevision(&answer)
 		}
 		return answer, err
@@ -294,6 +297,11 @@ func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err er
 		if !covered {
 			return // the node requeues the message
 		}
+	}
+	expired := c.hasExpired(head)
+	if expired {
+		c.skipExpired(head.Delivery)
+		return
 	}
 	begun := c.begin(head.Delivery)
 	if !begun {

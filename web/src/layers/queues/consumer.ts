@@ -130,6 +130,7 @@ export class QueueConsumer {
         observe,
         passive: true,
         marks: true,
+        skipsExpired: true,
         receipts,
         socket: receipts ? port.feedMode?.() : undefined,
         progress: this.#feed.items.stream ? this.#feed.disclose() : undefined,
@@ -276,6 +277,8 @@ export class QueueConsumer {
     for (let next = this.#prefetched.take(); next; next = this.#prefetched.take()) {
       if (next.job.group) this.#prefetched.lock(next);
       this.#noteLoss(next.job);
+      const unsure = next.job.expires && this.#lease.clock.needsReading(next.job, this.#port.now());
+      if (unsure) await this.#renew();
       let ours = !this.#returns.skips(next.job) && this.#isOurs(next, 0);
       for (let confirmed = 0; ours === undefined; ours = this.#isOurs(next, confirmed)) {
         if (await this.#renew()) confirmed++;
@@ -296,6 +299,8 @@ export class QueueConsumer {
 
   async #handle(job: Job): Promise<void> {
     const { delivery } = job;
+    if (job.expires && job.expires < this.#lease.clock.earliest(this.#port.now()))
+      return void this.#requests.notify({ do: "return", to: this.#endpoint.address, delivery, expired: true });
     const handler = this.#handler;
     let outcome: { do: string; reason?: string; final?: true } = { do: "accept" };
     this.#handling.add(delivery);

@@ -1,6 +1,7 @@
 import type { HyrouteError } from "../../base/errors.ts";
 import type { Port } from "../port.ts";
 import type { Job } from "./delivered.ts";
+import { NodeClock } from "./node-clock.ts";
 
 // Allows for a node whose clock runs faster than this one.
 const clockRate = 0.9995;
@@ -11,6 +12,8 @@ export interface Grant {
   lease?: number;
   /** The ms since the epoch began. */
   age?: number;
+  /** The node's time in ms at which this answer arrives at the earliest. */
+  clock?: number;
   /** Changes whenever a subscription may have missed messages. */
   revision?: number;
   /** No run of this client has confirmed the latest loss. */
@@ -27,6 +30,7 @@ export class Lease {
   /** How many renewals have been requested. */
   requested = 0;
   keepsJobs = false;
+  readonly clock = new NodeClock();
   readonly #port: Port;
   readonly #request: () => Promise<Grant>;
   #answered = 0;
@@ -84,7 +88,9 @@ export class Lease {
     const start = this.#port.now();
     this.requested++;
     try {
-      const { epoch, lease = 0, age = 0, keepsJobs = false } = await this.#request();
+      const grant = await this.#request();
+      const { epoch, lease = 0, age = 0, keepsJobs = false } = grant;
+      this.clock.set(grant, start, this.#port.now());
       this.keepsJobs = keepsJobs;
       this.#record(epoch);
       this.#askedAt = start;

@@ -1,0 +1,145 @@
+package native
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hyroute/hyroute/node/broker"
+	"github.com/hyroute/hyroute/node/internal/wallclock"
+)
+
+// A message can expire on its way, or while it is prefetched. Its client then skips it, and says so. The delivery
+// returns to its queue, which drops it as any other expired message.
+
+// expiryOf returns message.DestinationDelivery.Expires.
+func (cons *consumer) expiryOf(m *broker.Message) int64 {
+	if !cons.skipsExpired || m.Expires.IsZero() {
+		return 0
+	}
+	return wallclock.SteadyMilli(m.Expires)
+}
+
+// clock returns message.DestinationAnswer.Clock.
+func (cons *consumer) clock() int64 {
+	if !cons.skipsExpired {
+		return 0
+	}
+	return wallclock.SteadyMilli(time.Now().Add(cons.roundTrip() / 2))
+}
+
+func (cons *consumer) roundTrip() time.Duration {
+	return cons.service.progress(cons.client.runtime).RoundTrip
+}
+
+// expire ends a delivery that the client has skipped.
+func (cons *consumer) expire(n uint64) {
+	cons.sender().settleExpired(n)
+	if d := cons.doubtful.take(n); d != nil {
+		d.Return(false)
+		cons.sender().grant()
+	}
+}
+
+// receiptLead is how far a receipt may be ahead of the request that says that its message had expired.
+const receiptLead = 250 * time.Millisecond
+
+// doubtfulReceipts holds, for receiptLead, the deliveries whose receipts came after their expiry. It is safe for
+// concurrent use.
+type doubtfulReceipts struct {
+	mu       sync.Mutex
+	byNumber map[uint64]*broker.Delivery
+}
+
+// take removes and returns a delivery, or returns nil.
+func (r *doubtfulReceipts) take(n uint64) *broker.Delivery {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	d := r.byNumber[n]
+	delete(r.byNumber, n)
+	return d
+}
+
+func (r *doubtfulReceipts) add(n uint64, d *broker.Delivery) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byNumber == nil {
+		r.byNumber = map[uint64]*broker.Delivery{}
+	}
+	r.byNumber[n] = d
+}
+
+// acceptAll is for a consumer that ends.
+func (r *doubtfulReceipts) acceptAll() {
+	r.mu.Lock()
+	all := r.byNumber
+	r.byNumber = nil
+	r.mu.Unlock()
+	for _, d := range all {
+		d.Accept()
+	}
+}
+
+// mayBeSkipped reports whether a receipt leaves it open that the handler has had a delivery.
+func (cons *consumer) mayBeSkipped(d *broker.Delivery) bool {
+	return cons.skipsExpired && !d.Message.Expires.IsZero() && time.Now().After(d.Message.Expires)
+}
+
+// acceptLater accepts a delivery after receiptLead, unless the client says that it has skipped it.
+func (cons *consumer) acceptLater(n uint64, d *broker.Delivery) {
+	cons.doubtful.add(n, d)
+	time.AfterFunc(receiptLead, func() {
+		if d := cons.doubtful.take(n); d != nil {
+			d.Accept()
+			cons.noteProgress()
+		}
+	})
+}
+
+// settleExpired implements sender.
+func (s *sessionSender) settleExpired(n uint64) {
+	s.cons.settling.Lock()
+	defer s.cons.settling.Unlock()
+	if d := s.take(n); d != nil {
+		d.Return(false)
+		s.proceed()
+	}
+}
+
+// settleExpired implements sender.
+func (s *feedSender) settleExpired(n uint64) {
+	defer s.grant()
+	s.settling.Lock()
+	defer s.settling.Unlock()
+	var earlier []*broker.Delivery
+	var skipped *broker.Delivery
+	s.all.locked(func() {
+		if n == 0 || n > s.pending.last {
+			return
+		}
+		earlier = s.takeHandled(n - 1)
+		for _, d := range s.pending.takeThrough(n) {
+			skipped = d
+		}
+	})
+	broker.AcceptAll(earlier)
+	if skipped != nil {
+		skipped.Return(false)
+	}
+}
+
+// takeHandled removes the deliveries up to a number, and returns those to accept now. The lock is held.
+func (s *feedSender) takeHandled(number uint64) []*broker.Delivery {
+	var doubtful map[*broker.Delivery]bool
+	for _, d := range s.pending.all[:s.pending.countThrough(number)] {
+		if !s.mayBeSkipped(d.Delivery) {
+			continue
+		}
+		if doubtful == nil {
+			doubtful = map[*broker.Delivery]bool{}
+		}
+		doubtful[d.Delivery] = true
+		s.acceptLater(d.number, d.Delivery)
+	}
+	return slices.DeleteFunc(s.pending.takeThrough(number), func(d *broker.Delivery) bool { return doubtful[d] })
+}
