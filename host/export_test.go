@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
-	"github.com/hyroute/hyroute/runtime/address"
+	"github.com/hyroute/hyroute/internal/testbed"
 )
 
 // For the tests that need a whole node, which imports this package.
@@ -23,11 +23,9 @@ func Next[T any](t *testing.T, c <-chan T) T {
 	return next(t, c)
 }
 
-// Prefetched waits until count messages are waiting for the consumer's handler.
-func Prefetched(t *testing.T, r *Runtime, c *Consumer, count int) {
-	found := make(chan *Endpoint)
-	r.inbox.put(task(func(l *loop) { found <- l.endpoints.get(address.MustParse(c.consumer.Address())) }))
-	queued(t, <-found, count)
+// Prefetched waits until count messages are waiting for the handlers of a runtime's consumers.
+func Prefetched(t *testing.T, r *Runtime, count int) {
+	testbed.Eventually(t, "the prefetched messages", func() bool { return r.layers.queues.Waiting() >= count })
 }
 
 // StartMemoryNode starts a node without queues or rooms, and returns a function that connects a runtime to it.

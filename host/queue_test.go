@@ -116,12 +116,12 @@ func TestStalePrefetchedJobsAreSkipped(t *testing.T) {
 		n, gate := serveInBubble(t, "{}"), make(chan struct{})
 		sleeper, router := n.ConnectRouted(host.Options{})
 		other := n.Connect(host.Options{})
-		c, got := consume(t, sleeper, gate)
+		_, got := consume(t, sleeper, gate)
 		for n := range 3 {
 			send(t, other, n)
 		}
 		expect(t, got, "0")
-		host.Prefetched(t, sleeper, c, 2)
+		host.Prefetched(t, sleeper, 2)
 
 		router.PointAt("") // so that the sleeper cannot reconnect
 		router.Cut()

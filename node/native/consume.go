@@ -38,6 +38,7 @@ func (r *request) consume() (answer message.DestinationAnswer, err error) {
 	answer = message.DestinationAnswer{At: cons.at, Epoch: cons.epoch, Lease: absenceGrace.Milliseconds()}
 	answer.KeepsJobs = cons.hasJobs()
 	answer.Clock = cons.clock()
+	answer.Patience = cons.patience().Milliseconds()
 	cons.followScope()
 	if cons.passive {
 		answer.Age = cons.lease.age().Milliseconds()
@@ -147,12 +148,16 @@ func (r *request) chooseSender(cons *consumer, from destinations.Resolution, opt
 	private := from.Host == "" && !cons.shared && !cons.durable
 	cons.plain = private && !from.Temporary
 	cons.recalls = from.Host == "" && r.Concurrency > 0 // what a peer has in flight cannot be taken back
+	if r.Credit <= 0 || r.Paced {
+		cons.pace = newPace(cons, r.Concurrency)
+	}
+	cons.givesBack = r.Paced && cons.shared && cons.recalls
 	options.RetriesAlone = cons.recalls
 	_, tracks := r.service.Runtime.(TrackingRuntime)
 	receipts := r.Receipts && tracks && cons.recalls && private
 	feeds := r.service.feedsOf(cons.at)
 	if receipts && r.Socket != "" && feeds != nil && feeds.feeder.Reaches(r.runtime) {
-		cons.feed = newFeedSender(cons, feeds, r.Credit > 0)
+		cons.feed = newFeedSender(cons, feeds)
 		options.Flusher = feeds
 		return
 	}

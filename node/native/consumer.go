@@ -28,6 +28,7 @@ type consumer struct {
 	passive bool        // see message.DestinationRequest
 	ofTopic bool
 	window  int
+	pace    *pace // nil if the window is fixed
 	source  broker.Consumer
 	epoch   uint64 // distinguishes this consumer from earlier ones at the same address
 	lease   lease
@@ -45,6 +46,7 @@ type consumer struct {
 	skipsExpired bool // see message.DestinationRequest
 	doubtful     doubtfulReceipts
 
+	givesBack   bool            // see patience
 	survived    bool            // the same run had a consumer here that the node has given up
 	company     company         // set when the client is lost
 	interrupted map[uint64]bool // set when the client leaves: the deliveries that it has begun
@@ -120,6 +122,8 @@ func (cons *consumer) acknowledge(r *message.DestinationRequest) {
 		cons.feed.progress(r.Progress)
 	case r.Revision != 0 && losses != nil:
 		losses.Told(r.Revision)
+	case r.Through != 0 && cons.session != nil:
+		cons.session.giveBack(r)
 	case r.Expired:
 		cons.expire(r.Delivery)
 	default:

@@ -131,7 +131,9 @@ func (s *feedSender) settleExpired(n uint64) {
 // takeHandled removes the deliveries up to a number, and returns those to accept now. The lock is held.
 func (s *feedSender) takeHandled(number uint64) []*broker.Delivery {
 	var doubtful map[*broker.Delivery]bool
-	for _, d := range s.pending.all[:s.pending.countThrough(number)] {
+	count := s.pending.countThrough(number)
+	s.countFinished(count)
+	for _, d := range s.pending.all[:count] {
 		if !s.mayBeSkipped(d.Delivery) {
 			continue
 		}

@@ -16,22 +16,21 @@ const maxUnsent = 64
 // so a position settles them. topicFeeds.mu guards its fields, and the consumer's window.
 type feedSender struct {
 	*consumer
-	all         *topicFeeds
-	stream      *feedStream // nil before start, and after the session has lost a packet
-	socketMode  string      // of the client's latest request
-	pending     feedQueue
-	arrived     uint64 // the client has the deliveries up to this number
-	handled     uint64 // and has handled those up to this one
-	credit      int    // granted to the broker and not yet used
-	fixedWindow bool   // the client has chosen it; otherwise it grows while the handler keeps up
-	awaited     bool   // an unsent delivery should be settled soon
-	granting    bool   // the sender is in topicFeeds.granting
-	paused      bool
-	stopped     bool
+	all        *topicFeeds
+	stream     *feedStream // nil before start, and after the session has lost a packet
+	socketMode string      // of the client's latest request
+	pending    feedQueue
+	arrived    uint64 // the client has the deliveries up to this number
+	handled    uint64 // and has handled those up to this one
+	credit     int    // granted to the broker and not yet used
+	awaited    bool   // an unsent delivery should be settled soon
+	granting   bool   // the sender is in topicFeeds.granting
+	paused     bool
+	stopped    bool
 }
 
-func newFeedSender(cons *consumer, all *topicFeeds, fixedWindow bool) *feedSender {
-	s := &feedSender{consumer: cons, all: all, fixedWindow: fixedWindow}
+func newFeedSender(cons *consumer, all *topicFeeds) *feedSender {
+	s := &feedSender{consumer: cons, all: all}
 	s.pending.last = cons.epoch
 	s.pending.load.concurrency = 1
 	return s
@@ -107,7 +106,6 @@ func (s *feedSender) grant() {
 	s.all.mu.Lock()
 	s.granting = false
 	handled := s.takeHandled(s.handled)
-	s.resizeWindow(len(handled))
 	more := s.room()
 	s.credit += more
 	s.schedule()
@@ -117,18 +115,6 @@ func (s *feedSender) grant() {
 		s.source.Grant(more)
 	}
 	s.noteProgress()
-}
-
-// resizeWindow doubles the window in each round trip, so that only the feed's bytes limit a subscriber that keeps up.
-// One whose handler is behind gains nothing from more. The lock is held.
-func (s *feedSender) resizeWindow(handled int) {
-	switch {
-	case s.fixedWindow:
-	case s.arrived >= max(s.handled, s.epoch)+defaultWindow:
-		s.window = defaultWindow
-	default:
-		s.window = min(s.window+handled, maxWindow)
-	}
 }
 
 // advance records that the client has handled the deliveries up to a number. The lock is held.

@@ -25,7 +25,7 @@ func (x *feedStream) Waiting() bool { return len(x.sender.pending.unsent()) > 0 
 // perPacket returns how many deliveries a packet may have. The client reports whole packets, so a fixed window must
 // hold several.
 func (x *feedStream) perPacket() int {
-	if x.sender.fixedWindow {
+	if x.sender.pace == nil {
 		return max(x.sender.window/feed.MaxInFlight, 1)
 	}
 	return maxUnsent

@@ -193,6 +193,8 @@ type plainRequest struct {
 	Running   any `json:"running"`
 	Final     any `json:"final"`
 	Marks     any `json:"marks"`
+	Paced     any `json:"paced"`
+	Through   any `json:"through"`
 	Expired   any `json:"expired"`
 
 	SkipsExpired any `json:"skipsExpired"`

@@ -17,17 +17,18 @@ type sessionSender struct {
 	receipts receiptMode
 	pull     *pull // replaces window for another node's consumer
 
-	mu        sync.Mutex
-	number    uint64 // of the last delivery
-	pending   map[uint64]*broker.Delivery
-	unsent    []uint64    // the pending deliveries that have not been sent, in order
-	sent      workload    // the pending deliveries that have been sent
-	credit    int         // granted to the broker and not yet used; ignored with pull
-	granting  bool        // a call of grant waits in the client's task queue
-	stalled   *time.Timer // retries the unsent deliveries when there was no room for them
-	outage    outage
-	isolation isolation
-	losses    map[uint64]uint64 // by pending delivery, the revision of a loss before it
+	mu            sync.Mutex
+	number        uint64 // of the last delivery
+	pending       map[uint64]*broker.Delivery
+	unsent        []uint64    // the pending deliveries that have not been sent, in order
+	sent          workload    // the pending deliveries that have been sent
+	credit        int         // granted to the broker and not yet used; ignored with pull
+	granting      bool        // a call of grant waits in the client's task queue
+	stalled       *time.Timer // retries the unsent deliveries when there was no room for them
+	outage        outage
+	isolation     isolation
+	watchesUnsent bool
+	losses        map[uint64]uint64 // by pending delivery, the revision of a loss before it
 }
 
 func newSessionSender(cons *consumer) *sessionSender {
@@ -144,6 +145,7 @@ func (s *sessionSender) send() {
 		d := s.pending[n]
 		full := s.sent.bytes > 0 && s.sent.bytes+len(d.Message.Body) > maxUnsettledBytes
 		if s.pull == nil && full && !s.sent.hasIdleHandler() {
+			s.watchUnsent()
 			return
 		}
 		waits := s.isolates(d)
@@ -204,6 +206,7 @@ func (s *sessionSender) take(n uint64) *broker.Delivery {
 	}
 	delete(s.pending, n)
 	s.sent.count(d.Message, -1)
+	s.cons.countFinished(1)
 	s.noteSettled()
 	s.send()
 	return d

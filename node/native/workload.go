@@ -68,5 +68,5 @@ func (w *workload) room(window, pending int) int {
 		return window - pending
 	}
 	// The second bound is for the queue of a peer that is too old to limit each group.
-	return min(window-w.runnable, window*w.concurrency-pending)
+	return min(window-w.runnable, max(window, defaultWindow)*w.concurrency-pending)
 }

@@ -68,6 +68,12 @@ type DestinationRequest struct {
 	Revision uint64 `json:"revision,omitempty"`
 	// Marks, for consume, says that the client obeys DestinationDelivery.Revision.
 	Marks bool `json:"marks,omitempty"`
+	// Paced, for consume, says that the application has set no Credit, and that the client obeys
+	// DestinationAnswer.Patience.
+	Paced bool `json:"paced,omitempty"`
+	// Through, for return, gives back all deliveries of Epoch except Running. The client skips those up to this number,
+	// and the node continues after it.
+	Through uint64 `json:"through,omitempty"`
 	// SkipsExpired, for consume, says that the client obeys DestinationDelivery.Expires.
 	SkipsExpired bool `json:"skipsExpired,omitempty"`
 	// Expired, for return, says that the client has skipped the delivery for that reason.
@@ -136,6 +142,9 @@ type DestinationAnswer struct {
 	Lease int64 `json:"lease,omitempty"`
 	// Age, in the answer to consume, is the time in ms since the consumer's epoch began.
 	Age int64 `json:"age,omitempty"`
+	// Patience, in the answer to consume, is the ms that a delivery may wait for a handler before the client gives back
+	// all that it has not begun. 0 means no limit.
+	Patience int64 `json:"patience,omitempty"`
 	// Clock, in the answer to consume, is the node's time in ms at which this answer arrives at the earliest.
 	Clock int64 `json:"clock,omitempty"`
 	// Revision, in the answer to consume or flow, changes whenever a subscription may have missed messages. 0 means no

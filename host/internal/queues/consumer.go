@@ -59,7 +59,7 @@ type Consumer struct {
 	clock     nodeClock
 	renewals  *renewals
 	refusal   string          // the last one that was reported
-	workers   *workerPool     // nil without concurrency
+	workers   *workerPool     // nil if the listener or the feed runs the handler
 	ctx       context.Context // ends when no more handlers may start
 	stop      context.CancelFunc
 	returns   returnedGroups
@@ -70,6 +70,8 @@ type Consumer struct {
 	holdUp    layer.HoldUpMonitor // not for shared messages, which are jobs that may take long
 
 	at              string
+	paced           bool // see message.DestinationRequest
+	concurrency     int
 	nodeKeepsJobs   atomic.Bool // see message.DestinationAnswer.KeepsJobs
 	warnedOfSilence sync.Once
 
@@ -77,6 +79,7 @@ type Consumer struct {
 	unsettled map[uint64]bool // the begun deliveries whose results the node may lack; true while the handler runs
 	handlers  int             // that are running
 	begun     uint64          // how many handlers have started
+	prefetch  prefetch
 }
 
 // Consume creates a consumer on the node, and starts to handle its messages. For observe, see
@@ -84,7 +87,8 @@ type Consumer struct {
 func (cl *Client) Consume(
 	ctx context.Context, at address.Destination, handler Handler, o Options, observe bool,
 ) (*Consumer, error) {
-	if o.Credit == 0 && o.Concurrency > defaultCredit {
+	paced := o.Credit == 0
+	if paced && o.Concurrency > defaultCredit {
 		o.Credit = o.Concurrency
 	}
 	if !cl.port.Node().Opening { // otherwise the runtime's address is already final
@@ -98,8 +102,8 @@ func (cl *Client) Consume(
 	}
 	c := &Consumer{
 		client: cl, handler: handler, durable: o.Durable, observe: observe, at: at.String(),
-		unsettled: map[uint64]bool{},
-		shared:    at.Routing != address.Multicast || at.Queue != "" || o.Durable != "",
+		unsettled: map[uint64]bool{}, paced: paced, concurrency: max(o.Concurrency, 1),
+		shared: at.Routing != address.Multicast || at.Queue != "" || o.Durable != "",
 	}
 	c.holdUp.After = cl.port.After
 	c.holdUp.Blocker = c.blocker
@@ -114,6 +118,9 @@ func (cl *Client) Consume(
 	c.ctx, c.stop = context.WithCancel(ctx)
 	if c.receipts {
 		c.feed = newTopicFeed(c)
+	}
+	if o.Concurrency > 1 || c.shared && paced { // the listener must be free to see what waits
+		c.workers = newWorkerPool(c.concurrency)
 	}
 	c.lease = newLease(cl.port, func(ctx context.Context) (message.DestinationAnswer, error) {
 		return c.attach(ctx, at, o)
@@ -132,9 +139,6 @@ func (cl *Client) Consume(
 		stopWatching()
 		c.endpoint.Close()
 		return nil, err
-	}
-	if o.Concurrency > 1 {
-		c.workers = newWorkerPool(o.Concurrency)
 	}
 	if c.receipts {
 		c.endpoint.AcknowledgeLate()
@@ -155,9 +159,6 @@ func (cl *Client) Consume(
 	return c, nil
 }
 
-// Address returns the address to which the node delivers the consumer's messages.
-func (c *Consumer) Address() string { return c.endpoint.Address() }
-
 // attach creates the consumer on the node, or renews its lease if it already exists.
 func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options) (message.DestinationAnswer, error) {
 	for {
@@ -165,7 +166,7 @@ func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options
 			Do: "consume", At: at.String(), To: c.endpoint.Address(), Life: c.client.port.Self().Run,
 			Durable: o.Durable, Credit: o.Credit, Priority: o.Priority, Concurrency: max(o.Concurrency, 1),
 			Passive: true, Receipts: c.receipts, Confirms: o.Durable != "", Observe: c.observe,
-			Marks: true, SkipsExpired: true,
+			Marks: true, SkipsExpired: true, Paced: c.paced,
 		}
 		if term := c.lease.term.Load(); c.shared && term != nil {
 			request.Epoch = term.epoch
@@ -187,6 +188,7 @@ func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options
 		if err == nil {
 			c.nodeKeepsJobs.Store(answer.KeepsJobs)
 			c.clock.set(&answer, asked, c.client.port.Now())
+			c.setPatience(answer.Patience)
 			c.checkRevision(&answer)
 		}
 		return answer, err
@@ -264,8 +266,14 @@ func (c *Consumer) receive(m *layer.Incoming) {
 		c.handle(&head, body, err)
 		return
 	}
-	waits := c.workers.add(job{group: head.Group, run: func() { c.handle(&head, body, err) }, messages: 1})
-	if waits && !c.shared {
+	j := job{run: func() { c.handle(&head, body, err) }, messages: 1}
+	if c.concurrency > 1 { // one handler keeps the order of all messages
+		j.group = head.Group
+	}
+	waits := c.workers.add(j)
+	if waits && c.shared {
+		c.noteWaiting(&head)
+	} else if waits {
 		c.holdUp.Start()
 	}
 }
@@ -303,7 +311,7 @@ func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err er
 		c.skipExpired(head.Delivery)
 		return
 	}
-	begun := c.begin(head.Delivery)
+	begun := c.begin(head)
 	if !begun {
 		return // the node requeues the message
 	}
@@ -347,14 +355,17 @@ func (c *Consumer) awaitReturn(request *message.DestinationRequest) {
 }
 
 // begin reports whether a handler may start, and if so records the delivery as running.
-func (c *Consumer) begin(delivery uint64) bool {
+func (c *Consumer) begin(head *message.DestinationDelivery) bool {
 	cl := c.client
 	cl.work.Lock()
 	defer cl.work.Unlock()
-	if c.ctx.Err() != nil || cl.consuming.Err() != nil {
+	if c.ctx.Err() != nil || cl.consuming.Err() != nil || c.prefetch.hasGivenBack(head) {
 		return false
 	}
-	c.unsettled[delivery] = true
+	if head.Epoch == c.prefetch.epoch {
+		c.prefetch.begun = max(c.prefetch.begun, head.Delivery)
+	}
+	c.unsettled[head.Delivery] = true
 	cl.working[c] = true
 	c.handlers++
 	c.begun++

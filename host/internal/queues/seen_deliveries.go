@@ -37,6 +37,9 @@ func (s *seenDeliveries) add(head *message.DestinationDelivery) bool {
 		}
 		return isNew
 	}
+	if n-s.last > numberGap/2 { // the numbers between were given back
+		s.last = n - 1
+	}
 	for gap := min(n-s.last-1, maxSkipped); gap > 0; gap-- {
 		s.skipped = append(s.skipped, n-gap)
 	}

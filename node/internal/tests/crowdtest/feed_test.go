@@ -57,7 +57,8 @@ func TestOnlyCreditLimitsADistantSubscriber(t *testing.T) {
 		const rate, seconds = 300, 8
 		node := bubble.Start(t, server.Config{})
 		keepsUp := map[host.ConsumeOptions]bool{
-			{}: true, {Credit: 64}: false, {Credit: 240}: true, {Durable: "a"}: false, {Durable: "a", Credit: 240}: true,
+			{}: true, {Credit: 64}: false, {Credit: 240}: true,
+			{Durable: "a"}: true, {Durable: "a", Credit: 64}: false, {Durable: "a", Credit: 240}: true,
 		}
 		all := map[host.ConsumeOptions]*counter{}
 		for options := range keepsUp {

@@ -15,6 +15,7 @@ import { type Job, readJob, toDelivered } from "./delivered.ts";
 import type { CloseOptions, ConsumeOptions, Handler } from "./destinations.ts";
 import { type Grant, Lease } from "./lease.ts";
 import { Losses } from "./losses.ts";
+import { Prefetch } from "./prefetch.ts";
 import { selectorOf } from "./properties.ts";
 import { Renewals } from "./renewals.ts";
 import { type Head, line, type Requests, retryDelay } from "./requests.ts";
@@ -72,6 +73,7 @@ export class QueueConsumer {
   readonly #withdrawal = new AbortController();
   readonly #seen: SeenDeliveries;
   readonly #losses: Losses;
+  readonly #prefetch: Prefetch;
   readonly #holdUp: HoldUpMonitor;
   #workers = 0;
   // The unfinished deliveries that the session has acknowledged.
@@ -116,6 +118,11 @@ export class QueueConsumer {
       add: (job, handled) => this.#add(job, handled),
       send: (progress) => this.#notify({ progress }),
     });
+    this.#prefetch = new Prefetch(port, {
+      waits: () => this.#prefetched.size > 0,
+      busy: () => this.#handling.size >= this.#concurrency,
+      giveBack: (epoch, through) => void requests.notify({ do: "return", to, epoch, through, running: this.running }),
+    });
     this.#lease = new Lease(port, () => {
       const head = {
         do: selector ? "consume2" : "consume",
@@ -129,6 +136,7 @@ export class QueueConsumer {
         selector,
         observe,
         passive: true,
+        paced: !options.credit,
         marks: true,
         skipsExpired: true,
         receipts,
@@ -260,7 +268,9 @@ export class QueueConsumer {
     if (!isNew) return false;
     if (!job.receipt) this.#acknowledged++;
     this.#prefetched.push({ job, renewals: this.#lease.requested, handled });
+    this.#prefetch.add(job);
     if (this.#workers < this.#concurrency) this.#worked = this.#work();
+    this.#prefetch.watch();
     // Jobs under a lease may take long, and other consumers can take those that wait.
     if (this.#leased) this.#renewals.schedule();
     else if (this.#prefetched.size > 0) this.#holdUp.start();
@@ -294,7 +304,8 @@ export class QueueConsumer {
   }
 
   #isOurs({ job, renewals }: Prefetched, confirmed: number): boolean | undefined {
-    return !this.#stopped && (!this.#leased || !job.epoch || this.#lease.covers(job, renewals, confirmed));
+    if (this.#stopped || this.#prefetch.hasGivenBack(job)) return false;
+    return !this.#leased || !job.epoch || this.#lease.covers(job, renewals, confirmed);
   }
 
   async #handle(job: Job): Promise<void> {
@@ -306,7 +317,7 @@ export class QueueConsumer {
     this.#handling.add(delivery);
     this.#unsettled.add(delivery);
     try {
-      await handler(toDelivered(job));
+      await this.#prefetch.run(job, () => handler(toDelivered(job)));
     } catch (cause) {
       this.#returns.add(job);
       outcome = { do: "return", reason: reasonOf(cause), final: isPermanent(cause) || undefined };
@@ -345,6 +356,8 @@ export class QueueConsumer {
 
   #takeGrant(grant: Grant): Grant {
     const revision = grant.revision ?? (this.#leased ? 0 : (grant.epoch ?? 0)); // compat(0.6.0): the epoch
+    this.#prefetch.patience = grant.patience ?? 0;
+    this.#prefetch.watch();
     this.#losses.answer(revision, grant.missed);
     // A subscription that was made anew follows the messages that the handler still has of the previous one.
     if (this.#leased || this.#workers === 0 || grant.epoch === this.#lease.epoch) this.#losses.warn();

@@ -12,6 +12,8 @@ export interface Grant {
   lease?: number;
   /** The ms since the epoch began. */
   age?: number;
+  /** The ms that a delivery may wait for a handler. */
+  patience?: number;
   /** The node's time in ms at which this answer arrives at the earliest. */
   clock?: number;
   /** Changes whenever a subscription may have missed messages. */

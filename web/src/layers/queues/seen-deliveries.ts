@@ -2,6 +2,8 @@ import type { Job } from "./delivered.ts";
 
 // The highest credit.
 const maxSkipped = 4096;
+/** How far the numbers jump when a consumer gives deliveries back. It exceeds those that can be on their way. */
+export const numberGap = 2 ** 24;
 
 export type SavedDeliveries = [epoch: number, last: number, ...skipped: number[]];
 
@@ -32,6 +34,7 @@ export class SeenDeliveries {
       this.#skipped.clear();
     }
     if (delivery <= this.#last) return this.#skipped.delete(delivery);
+    if (delivery - this.#last > numberGap / 2) this.#last = delivery;
     for (let n = Math.max(this.#last + 1, delivery - maxSkipped); n < delivery; n++) {
       this.#skipped.add(n);
       if (this.#skipped.size > maxSkipped) this.#skipped.delete(this.#skipped.keys().next().value!);

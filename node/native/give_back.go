@@ -1,0 +1,129 @@
+package native
+
+import (
+	"math"
+	"time"
+
+	"github.com/hyroute/hyroute/node/broker"
+	"github.com/hyroute/hyroute/runtime/message"
+)
+
+// A consumer of a shared queue begins with a whole window, because its pace is unknown. If that turns out to be slow,
+// it gives back what it has not begun, so that other consumers can run it.
+
+// slowTime is how often a slow consumer is looked at. If it is idle, it gets a whole window for its next burst.
+const slowTime = 10 * time.Second
+
+// patience returns how long a delivery may wait for a handler: twice the work that a pace prefetches. It is 0 for a
+// consumer that gives nothing back.
+func (cons *consumer) patience() time.Duration {
+	if !cons.givesBack {
+		return 0
+	}
+	return 2 * (paceTime + 2*cons.roundTrip())
+}
+
+// giveBack returns all deliveries but the running ones. The client skips the numbers up to r.Through, including those
+// that are still on their way, so none overtakes a returned one.
+func (s *sessionSender) giveBack(r *message.DestinationRequest) {
+	if !s.cons.givesBack || r.Epoch != s.cons.epoch {
+		return
+	}
+	running := setOf(r.Running)
+	s.takeBack(func() (taken []*broker.Delivery) {
+		if r.Through <= s.number { // the request is a repeat
+			return nil
+		}
+		taken = s.takeUnsent()
+		for _, j := range s.sentJobs() {
+			if !running[j.number] {
+				taken = append(taken, j.Delivery)
+				delete(s.pending, j.number)
+				s.sent.count(j.Message, -1)
+			}
+		}
+		s.number = r.Through
+		s.noteSettled()
+		return taken
+	})
+}
+
+// watchUnsent gives back the deliveries that wait at the node because of their size, if the client settles none in
+// time. The client cannot know of them. mu is held.
+func (s *sessionSender) watchUnsent() {
+	if !s.cons.givesBack || s.watchesUnsent {
+		return
+	}
+	s.watchesUnsent = true
+	last := s.unsent[len(s.unsent)-1]
+	s.after(s.cons.patience(), func() {
+		s.takeBack(func() []*broker.Delivery {
+			s.watchesUnsent = false
+			if len(s.unsent) > 0 && s.unsent[0] <= last {
+				return s.takeUnsent()
+			}
+			s.send()
+			return nil
+		})
+	})
+}
+
+// takeUnsent needs mu.
+func (s *sessionSender) takeUnsent() (taken []*broker.Delivery) {
+	for _, n := range s.unsent {
+		taken = append(taken, s.pending[n])
+		delete(s.pending, n)
+	}
+	s.unsent = nil
+	return taken
+}
+
+// takeBack returns the deliveries that choose removes, and shrinks the window. choose runs with mu held.
+func (s *sessionSender) takeBack(choose func() []*broker.Delivery) {
+	s.cons.settling.Lock()
+	defer s.cons.settling.Unlock()
+	revoked := broker.Revoke(s.cons.source, math.MaxInt)
+	s.mu.Lock()
+	s.credit -= revoked
+	taken := choose()
+	if len(taken) > 0 {
+		s.slowDown()
+	}
+	s.mu.Unlock()
+	broker.GiveBack(s.cons.source, taken)
+	s.proceed()
+}
+
+// slowDown needs mu.
+func (s *sessionSender) slowDown() {
+	p := s.cons.pace
+	if !p.slow {
+		s.after(slowTime, s.reviewPace)
+	}
+	p.slowDown()
+	s.cons.window = p.window()
+}
+
+func (s *sessionSender) reviewPace() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.pending) > 0 {
+		s.after(slowTime, s.reviewPace)
+		return
+	}
+	s.cons.pace.slow = false
+	s.cons.window = s.cons.pace.window()
+	s.grantLater()
+}
+
+// after runs a task in the client's task queue, unless the consumer has ended or is closing by then.
+func (s *sessionSender) after(delay time.Duration, task func()) {
+	cons := s.cons
+	time.AfterFunc(delay, func() {
+		cons.service.schedule(cons.client.runtime, func() {
+			if cons.client.consumers[cons.to] == cons && !cons.closing.Load() {
+				task()
+			}
+		})
+	})
+}
