@@ -37,6 +37,8 @@ func (r *request) consume() (answer message.DestinationAnswer, err error) {
 	}
 	answer = message.DestinationAnswer{At: cons.at, Epoch: cons.epoch, Lease: absenceGrace.Milliseconds()}
 	answer.KeepsJobs = cons.hasJobs()
+	answer.Clock = cons.clock()
+	answer.Patience = cons.patience().Milliseconds()
 	cons.followScope()
 	if cons.passive {
 		answer.Age = cons.lease.age().Milliseconds()
@@ -89,7 +91,7 @@ func (r *request) startConsumer(
 		service: r.service, client: c, to: r.To, lane: lane, at: from.Destination.String(), epoch: newEpoch(),
 		window: min(cmp.Or(max(r.Credit, 0), defaultWindow), maxWindow), guard: guard,
 		address: to, passive: r.Passive, ofTopic: from.Routing == address.Multicast, lease: newLease(),
-		observes: r.Observe, survived: r.Epoch != 0,
+		observes: r.Observe, survived: r.Epoch != 0, skipsExpired: r.SkipsExpired,
 	}
 	cons.transit = transit{budget: r.service.Budget, ofTopic: cons.ofTopic, inLane: inLane}
 	if cons.release, err = r.login.Subscribe(c.subscriptions()); err != nil {
@@ -103,6 +105,7 @@ func (r *request) startConsumer(
 		if cons.shared || from.Host != "" {
 			options.Selector = selector
 		}
+		cons.marksLosses = r.Marks && r.Concurrency == 1 && cons.ofTopic && !cons.shared
 		r.chooseSender(cons, from, &options)
 		cons.source, err = cons.queue.Consume(cons.sender(), options)
 	}
@@ -148,12 +151,16 @@ func (r *request) chooseSender(cons *consumer, from destinations.Resolution, opt
 	private := from.Host == "" && !cons.shared && !cons.durable
 	cons.plain = private && !from.Temporary
 	cons.recalls = from.Host == "" && r.Concurrency > 0 // what a peer has in flight cannot be taken back
+	if r.Credit <= 0 || r.Paced {
+		cons.pace = newPace(cons, r.Concurrency)
+	}
+	cons.givesBack = r.Paced && cons.shared && cons.recalls
 	options.RetriesAlone = cons.recalls
 	_, tracks := r.service.Runtime.(TrackingRuntime)
 	receipts := r.Receipts && tracks && cons.recalls && private
 	feeds := r.service.feedsOf(cons.at)
 	if receipts && r.Socket != "" && feeds != nil && feeds.feeder.Reaches(r.runtime) {
-		cons.feed = newFeedSender(cons, feeds, r.Credit > 0)
+		cons.feed = newFeedSender(cons, feeds)
 		options.Flusher = feeds
 		return
 	}

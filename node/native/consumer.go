@@ -28,6 +28,7 @@ type consumer struct {
 	passive bool        // see message.DestinationRequest
 	ofTopic bool
 	window  int
+	pace    *pace // nil if the window is fixed
 	source  broker.Consumer
 	epoch   uint64 // distinguishes this consumer from earlier ones at the same address
 	lease   lease
@@ -38,6 +39,14 @@ type consumer struct {
 	// An observer's subscription is always a cache, like a parked one, so that it holds up nobody.
 	observes bool
 
+	marksLosses      bool          // the first delivery behind a loss says so
+	toldRevision     atomic.Uint64 // the latest that an answer had, or that the client was asked to fetch
+	unmarkedRevision atomic.Uint64 // for the next delivery
+
+	skipsExpired bool // see message.DestinationRequest
+	doubtful     doubtfulReceipts
+
+	givesBack   bool            // see patience
 	survived    bool            // the same run had a consumer here that the node has given up
 	company     company         // set when the client is lost
 	interrupted map[uint64]bool // set when the client leaves: the deliveries that it has begun
@@ -56,6 +65,8 @@ type sender interface {
 	grant()
 	// settle ends a delivery. reason says why its handler has failed.
 	settle(n uint64, how broker.Outcome, reason string)
+	// settleExpired ends a delivery that has expired before its turn.
+	settleExpired(n uint64)
 	// assumeReceipts accepts the sent deliveries of a consumer that its client closes, unless each needs a request.
 	assumeReceipts()
 	// pause says that the client is away.
@@ -82,6 +93,7 @@ func (cons *consumer) end() {
 	if !cons.hasJobs() {
 		cons.source.Suspend()
 		cons.sender().stop()
+		cons.doubtful.acceptAll()
 		cons.source.Close()
 		return
 	}
@@ -110,6 +122,10 @@ func (cons *consumer) acknowledge(r *message.DestinationRequest) {
 		cons.feed.progress(r.Progress)
 	case r.Revision != 0 && losses != nil:
 		losses.Told(r.Revision)
+	case r.Through != 0 && cons.session != nil:
+		cons.session.giveBack(r)
+	case r.Expired:
+		cons.expire(r.Delivery)
 	default:
 		cons.company = noJobs // the client lives on
 		cons.sender().settle(r.Delivery, outcomeOf(r), r.Reason)
@@ -137,36 +153,6 @@ func fail(d *broker.Delivery, how broker.Outcome, reason string, followers []*br
 	for _, follower := range followers {
 		follower.Return(false)
 	}
-}
-
-// revision returns message.DestinationAnswer.Revision, and has a passive client ask again when that changes.
-func (cons *consumer) revision() uint64 {
-	if !cons.ofTopic && !cons.ofTemporaryQueue() {
-		return 0
-	}
-	losses := broker.LossesOf(cons.source)
-	if losses == nil {
-		return cons.epoch
-	}
-	if cons.passive {
-		losses.OnNext(cons.client.recheck.request)
-	}
-	return losses.Revision()
-}
-
-// missed returns message.DestinationAnswer.Missed. A client that does not confirm it counts as told by the revision.
-func (cons *consumer) missed(revision uint64, confirms bool) bool {
-	losses := broker.LossesOf(cons.source)
-	if losses != nil && cons.ofTemporaryQueue() {
-		return losses.Untold()
-	}
-	if losses == nil || !cons.durable {
-		return false
-	}
-	if !confirms { // compat(0.7.0)
-		losses.Told(revision)
-	}
-	return confirms && losses.Untold()
 }
 
 // followScope lets a subscription notice that a permission has returned.

@@ -16,22 +16,21 @@ const maxUnsent = 64
 // so a position settles them. topicFeeds.mu guards its fields, and the consumer's window.
 type feedSender struct {
 	*consumer
-	all         *topicFeeds
-	stream      *feedStream // nil before start, and after the session has lost a packet
-	socketMode  string      // of the client's latest request
-	pending     feedQueue
-	arrived     uint64 // the client has the deliveries up to this number
-	handled     uint64 // and has handled those up to this one
-	credit      int    // granted to the broker and not yet used
-	fixedWindow bool   // the client has chosen it; otherwise it grows while the handler keeps up
-	awaited     bool   // an unsent delivery should be settled soon
-	granting    bool   // the sender is in topicFeeds.granting
-	paused      bool
-	stopped     bool
+	all        *topicFeeds
+	stream     *feedStream // nil before start, and after the session has lost a packet
+	socketMode string      // of the client's latest request
+	pending    feedQueue
+	arrived    uint64 // the client has the deliveries up to this number
+	handled    uint64 // and has handled those up to this one
+	credit     int    // granted to the broker and not yet used
+	awaited    bool   // an unsent delivery should be settled soon
+	granting   bool   // the sender is in topicFeeds.granting
+	paused     bool
+	stopped    bool
 }
 
-func newFeedSender(cons *consumer, all *topicFeeds, fixedWindow bool) *feedSender {
-	s := &feedSender{consumer: cons, all: all, fixedWindow: fixedWindow}
+func newFeedSender(cons *consumer, all *topicFeeds) *feedSender {
+	s := &feedSender{consumer: cons, all: all}
 	s.pending.last = cons.epoch
 	s.pending.load.concurrency = 1
 	return s
@@ -71,7 +70,7 @@ func (s *feedSender) Deliver(d *broker.Delivery) {
 	s.all.mu.Lock()
 	defer s.all.mu.Unlock()
 	s.credit--
-	item := s.all.encode(d)
+	item := s.all.encode(encoding{d.Message, d.Again, s.lossBefore(d), s.expiryOf(d.Message)})
 	if reason := sizeProblem(item.Size() + feedwire.MaxItemOverhead); reason != "" {
 		s.service.schedule(s.client.runtime, func() {
 			d.TooLarge(reason)
@@ -106,8 +105,7 @@ func (s *feedSender) grant() {
 	defer s.settling.Unlock()
 	s.all.mu.Lock()
 	s.granting = false
-	handled := s.pending.takeThrough(s.handled)
-	s.resizeWindow(len(handled))
+	handled := s.takeHandled(s.handled)
 	more := s.room()
 	s.credit += more
 	s.schedule()
@@ -116,18 +114,7 @@ func (s *feedSender) grant() {
 	if more > 0 {
 		s.source.Grant(more)
 	}
-}
-
-// resizeWindow doubles the window in each round trip, so that only the feed's bytes limit a subscriber that keeps up.
-// One whose handler is behind gains nothing from more. The lock is held.
-func (s *feedSender) resizeWindow(handled int) {
-	switch {
-	case s.fixedWindow:
-	case s.arrived >= max(s.handled, s.epoch)+defaultWindow:
-		s.window = defaultWindow
-	default:
-		s.window = min(s.window+handled, maxWindow)
-	}
+	s.noteProgress()
 }
 
 // advance records that the client has handled the deliveries up to a number. The lock is held.

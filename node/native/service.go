@@ -192,6 +192,12 @@ type plainRequest struct {
 	Revision  any `json:"revision"`
 	Running   any `json:"running"`
 	Final     any `json:"final"`
+	Marks     any `json:"marks"`
+	Paced     any `json:"paced"`
+	Through   any `json:"through"`
+	Expired   any `json:"expired"`
+
+	SkipsExpired any `json:"skipsExpired"`
 }
 
 // withDestination resolves the request's destination and calls task. A request for another node waits in a separate

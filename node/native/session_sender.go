@@ -1,6 +1,7 @@
 package native
 
 import (
+	"maps"
 	"math"
 	"math/rand/v2"
 	"sync"
@@ -16,16 +17,18 @@ type sessionSender struct {
 	receipts receiptMode
 	pull     *pull // replaces window for another node's consumer
 
-	mu        sync.Mutex
-	number    uint64 // of the last delivery
-	pending   map[uint64]*broker.Delivery
-	unsent    []uint64    // the pending deliveries that have not been sent, in order
-	sent      workload    // the pending deliveries that have been sent
-	credit    int         // granted to the broker and not yet used; ignored with pull
-	granting  bool        // a call of grant waits in the client's task queue
-	stalled   *time.Timer // retries the unsent deliveries when there was no room for them
-	outage    outage
-	isolation isolation
+	mu            sync.Mutex
+	number        uint64 // of the last delivery
+	pending       map[uint64]*broker.Delivery
+	unsent        []uint64    // the pending deliveries that have not been sent, in order
+	sent          workload    // the pending deliveries that have been sent
+	credit        int         // granted to the broker and not yet used; ignored with pull
+	granting      bool        // a call of grant waits in the client's task queue
+	stalled       *time.Timer // retries the unsent deliveries when there was no room for them
+	outage        outage
+	isolation     isolation
+	watchesUnsent bool
+	losses        map[uint64]uint64 // by pending delivery, the revision of a loss before it
 }
 
 func newSessionSender(cons *consumer) *sessionSender {
@@ -58,6 +61,7 @@ func (s *sessionSender) grant() {
 	if more > 0 && s.pull == nil && !s.cons.closing.Load() {
 		s.cons.source.Grant(more)
 	}
+	s.cons.noteProgress()
 }
 
 // grantLater schedules grant. It is for a caller that holds mu and therefore must not call the broker.
@@ -99,10 +103,24 @@ func (s *sessionSender) Deliver(d *broker.Delivery) {
 	}
 	s.number++
 	s.pending[s.number] = d
+	s.markLoss(d)
 	s.unsent = append(s.unsent, s.number)
 	if len(s.unsent) == 1 { // otherwise the first is still waiting for room
 		s.send()
 	}
+}
+
+// markLoss notes a loss before the latest delivery. mu is held.
+func (s *sessionSender) markLoss(d *broker.Delivery) {
+	revision := s.cons.lossBefore(d)
+	if revision == 0 {
+		return
+	}
+	if s.losses == nil {
+		s.losses = map[uint64]uint64{}
+	}
+	maps.DeleteFunc(s.losses, func(number, _ uint64) bool { return s.pending[number] == nil })
+	s.losses[s.number] = revision
 }
 
 // skipTooLarge returns a delivery that is too large to the broker, and grants credit for another one.
@@ -127,6 +145,7 @@ func (s *sessionSender) send() {
 		d := s.pending[n]
 		full := s.sent.bytes > 0 && s.sent.bytes+len(d.Message.Body) > maxUnsettledBytes
 		if s.pull == nil && full && !s.sent.hasIdleHandler() {
+			s.watchUnsent()
 			return
 		}
 		waits := s.isolates(d)
@@ -187,6 +206,7 @@ func (s *sessionSender) take(n uint64) *broker.Delivery {
 	}
 	delete(s.pending, n)
 	s.sent.count(d.Message, -1)
+	s.cons.countFinished(1)
 	s.noteSettled()
 	s.send()
 	return d
@@ -209,6 +229,11 @@ func (s *sessionSender) settle(n uint64, how broker.Outcome, reason string) {
 	} else {
 		fail(d, how, reason, followers)
 	}
+	s.proceed()
+}
+
+// proceed follows the settling of a delivery.
+func (s *sessionSender) proceed() {
 	if s.cons.closing.Load() {
 		s.finishClosing()
 	} else {

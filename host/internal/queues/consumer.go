@@ -45,35 +45,33 @@ type PermanentError struct{ Err error }
 func (e PermanentError) Error() string { return e.Err.Error() }
 func (e PermanentError) Unwrap() error { return e.Err }
 
-// Missed is the warning that a subscriber may lack messages.
-type Missed struct{ Topic string }
-
-func (m *Missed) Error() string { return "a subscriber of " + m.Topic + " may have missed messages" }
-
 // A Consumer receives the messages of a queue or topic until Close, or until its context ends.
 type Consumer struct {
-	client   *Client
-	endpoint layer.Endpoint
-	handler  Handler
-	durable  string
-	shared   bool // the node may give its messages to another consumer
-	observe  bool
-	receipts bool // see message.DestinationRequest
-	lease    *lease
-	revision uint64 // of the last answer; guarded by the lease's lock
-	renewals *renewals
-	refusal  string          // the last one that was reported
-	workers  *workerPool     // nil without concurrency
-	ctx      context.Context // ends when no more handlers may start
-	stop     context.CancelFunc
-	returns  returnedGroups
-	seen     seenDeliveries
-	feed     *topicFeed // nil without receipts
-	closed   sync.Once
-	closing  atomic.Bool
-	holdUp   layer.HoldUpMonitor // not for shared messages, which are jobs that may take long
+	client    *Client
+	endpoint  layer.Endpoint
+	handler   Handler
+	durable   string
+	shared    bool // the node may give its messages to another consumer
+	observe   bool
+	receipts  bool // see message.DestinationRequest
+	lease     *lease
+	revisions revisions
+	clock     nodeClock
+	renewals  *renewals
+	refusal   string          // the last one that was reported
+	workers   *workerPool     // nil if the listener or the feed runs the handler
+	ctx       context.Context // ends when no more handlers may start
+	stop      context.CancelFunc
+	returns   returnedGroups
+	seen      seenDeliveries
+	feed      *topicFeed // nil without receipts
+	closed    sync.Once
+	closing   atomic.Bool
+	holdUp    layer.HoldUpMonitor // not for shared messages, which are jobs that may take long
 
 	at              string
+	paced           bool // see message.DestinationRequest
+	concurrency     int
 	nodeKeepsJobs   atomic.Bool // see message.DestinationAnswer.KeepsJobs
 	warnedOfSilence sync.Once
 
@@ -81,6 +79,7 @@ type Consumer struct {
 	unsettled map[uint64]bool // the begun deliveries whose results the node may lack; true while the handler runs
 	handlers  int             // that are running
 	begun     uint64          // how many handlers have started
+	prefetch  prefetch
 }
 
 // Consume creates a consumer on the node, and starts to handle its messages. For observe, see
@@ -88,7 +87,8 @@ type Consumer struct {
 func (cl *Client) Consume(
 	ctx context.Context, at address.Destination, handler Handler, o Options, observe bool,
 ) (*Consumer, error) {
-	if o.Credit == 0 && o.Concurrency > defaultCredit {
+	paced := o.Credit == 0
+	if paced && o.Concurrency > defaultCredit {
 		o.Credit = o.Concurrency
 	}
 	if !cl.port.Node().Opening { // otherwise the runtime's address is already final
@@ -102,8 +102,8 @@ func (cl *Client) Consume(
 	}
 	c := &Consumer{
 		client: cl, handler: handler, durable: o.Durable, observe: observe, at: at.String(),
-		unsettled: map[uint64]bool{},
-		shared:    at.Routing != address.Multicast || at.Queue != "" || o.Durable != "",
+		unsettled: map[uint64]bool{}, paced: paced, concurrency: max(o.Concurrency, 1),
+		shared: at.Routing != address.Multicast || at.Queue != "" || o.Durable != "",
 	}
 	c.holdUp.After = cl.port.After
 	c.holdUp.Blocker = c.blocker
@@ -118,6 +118,9 @@ func (cl *Client) Consume(
 	c.ctx, c.stop = context.WithCancel(ctx)
 	if c.receipts {
 		c.feed = newTopicFeed(c)
+	}
+	if o.Concurrency > 1 || c.shared && paced { // the listener must be free to see what waits
+		c.workers = newWorkerPool(c.concurrency)
 	}
 	c.lease = newLease(cl.port, func(ctx context.Context) (message.DestinationAnswer, error) {
 		return c.attach(ctx, at, o)
@@ -136,9 +139,6 @@ func (cl *Client) Consume(
 		stopWatching()
 		c.endpoint.Close()
 		return nil, err
-	}
-	if o.Concurrency > 1 {
-		c.workers = newWorkerPool(o.Concurrency)
 	}
 	if c.receipts {
 		c.endpoint.AcknowledgeLate()
@@ -159,9 +159,6 @@ func (cl *Client) Consume(
 	return c, nil
 }
 
-// Address returns the address to which the node delivers the consumer's messages.
-func (c *Consumer) Address() string { return c.endpoint.Address() }
-
 // attach creates the consumer on the node, or renews its lease if it already exists.
 func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options) (message.DestinationAnswer, error) {
 	for {
@@ -169,6 +166,7 @@ func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options
 			Do: "consume", At: at.String(), To: c.endpoint.Address(), Life: c.client.port.Self().Run,
 			Durable: o.Durable, Credit: o.Credit, Priority: o.Priority, Concurrency: max(o.Concurrency, 1),
 			Passive: true, Receipts: c.receipts, Confirms: o.Durable != "", Observe: c.observe,
+			Marks: true, SkipsExpired: true, Paced: c.paced,
 		}
 		if term := c.lease.term.Load(); c.shared && term != nil {
 			request.Epoch = term.epoch
@@ -182,31 +180,18 @@ func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options
 			request.Do = message.ConsumeExtended
 			request.Selector = o.Selector
 		}
+		asked := c.client.port.Now()
 		answer, err := c.client.Ask(ctx, request, nil)
 		if request.To != c.endpoint.Address() {
 			continue // the runtime had guessed its domain wrong
 		}
 		if err == nil {
 			c.nodeKeepsJobs.Store(answer.KeepsJobs)
-			c.checkRevision(at, &answer)
+			c.clock.set(&answer, asked, c.client.port.Now())
+			c.setPatience(answer.Patience)
+			c.checkRevision(&answer)
 		}
 		return answer, err
-	}
-}
-
-// checkRevision warns if the answer to consume shows that a subscriber may have missed messages.
-func (c *Consumer) checkRevision(at address.Destination, answer *message.DestinationAnswer) {
-	revision := answer.Revision
-	if revision == 0 && !c.shared {
-		revision = answer.Epoch // compat(0.6.0)
-	}
-	isFirst := c.lease.term.Load() == nil
-	if (answer.Missed || !isFirst) && revision != 0 && revision != c.revision {
-		c.client.port.Warn(&Missed{Topic: at.String()})
-	}
-	c.revision = revision
-	if answer.Missed {
-		c.notify(&message.DestinationRequest{Revision: revision}, func() {}) // if it fails, the next run is told again
 	}
 }
 
@@ -281,8 +266,14 @@ func (c *Consumer) receive(m *layer.Incoming) {
 		c.handle(&head, body, err)
 		return
 	}
-	waits := c.workers.add(job{group: head.Group, run: func() { c.handle(&head, body, err) }, messages: 1})
-	if waits && !c.shared {
+	j := job{run: func() { c.handle(&head, body, err) }, messages: 1}
+	if c.concurrency > 1 { // one handler keeps the order of all messages
+		j.group = head.Group
+	}
+	waits := c.workers.add(j)
+	if waits && c.shared {
+		c.noteWaiting(&head)
+	} else if waits {
 		c.holdUp.Start()
 	}
 }
@@ -301,6 +292,7 @@ func (c *Consumer) blocker() any {
 // is not nil, the delivery is returned without running the handler.
 func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err error) {
 	cl := c.client
+	c.checkMark(head)
 	skipped := c.returns.skips(head)
 	if skipped {
 		return
@@ -314,7 +306,12 @@ func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err er
 			return // the node requeues the message
 		}
 	}
-	begun := c.begin(head.Delivery)
+	expired := c.hasExpired(head)
+	if expired {
+		c.skipExpired(head.Delivery)
+		return
+	}
+	begun := c.begin(head)
 	if !begun {
 		return // the node requeues the message
 	}
@@ -358,14 +355,17 @@ func (c *Consumer) awaitReturn(request *message.DestinationRequest) {
 }
 
 // begin reports whether a handler may start, and if so records the delivery as running.
-func (c *Consumer) begin(delivery uint64) bool {
+func (c *Consumer) begin(head *message.DestinationDelivery) bool {
 	cl := c.client
 	cl.work.Lock()
 	defer cl.work.Unlock()
-	if c.ctx.Err() != nil || cl.consuming.Err() != nil {
+	if c.ctx.Err() != nil || cl.consuming.Err() != nil || c.prefetch.hasGivenBack(head) {
 		return false
 	}
-	c.unsettled[delivery] = true
+	if head.Epoch == c.prefetch.epoch {
+		c.prefetch.begun = max(c.prefetch.begun, head.Delivery)
+	}
+	c.unsettled[head.Delivery] = true
 	cl.working[c] = true
 	c.handlers++
 	c.begun++

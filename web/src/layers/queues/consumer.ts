@@ -14,6 +14,8 @@ import { retry, sleep, withFreshLogin } from "../waiting.ts";
 import { type Job, readJob, toDelivered } from "./delivered.ts";
 import type { CloseOptions, ConsumeOptions, Handler } from "./destinations.ts";
 import { type Grant, Lease } from "./lease.ts";
+import { Losses } from "./losses.ts";
+import { Prefetch } from "./prefetch.ts";
 import { selectorOf } from "./properties.ts";
 import { Renewals } from "./renewals.ts";
 import { type Head, line, type Requests, retryDelay } from "./requests.ts";
@@ -70,13 +72,14 @@ export class QueueConsumer {
   readonly #idle = deferred();
   readonly #withdrawal = new AbortController();
   readonly #seen: SeenDeliveries;
+  readonly #losses: Losses;
+  readonly #prefetch: Prefetch;
   readonly #holdUp: HoldUpMonitor;
   #workers = 0;
   // The unfinished deliveries that the session has acknowledged.
   #acknowledged = 0;
   // Resolves when the latest worker has run out of messages.
   #worked: Promise<void> | undefined;
-  #revision: number | undefined;
   #lastRefusal = "";
   #stopped = false;
   #warnedOfSilence = false;
@@ -96,6 +99,7 @@ export class QueueConsumer {
     this.#at = at;
     this.#handler = inCurrentZone(handler);
     this.#durable = durable;
+    this.#losses = new Losses(port, at);
     this.#concurrency = concurrencyOf(options) ?? 1;
     this.#leased = !!durable || /^(?:temp-)?queue:|::/.test(at);
     this.#holdUp = new HoldUpMonitor(
@@ -114,6 +118,11 @@ export class QueueConsumer {
       add: (job, handled) => this.#add(job, handled),
       send: (progress) => this.#notify({ progress }),
     });
+    this.#prefetch = new Prefetch(port, {
+      waits: () => this.#prefetched.size > 0,
+      busy: () => this.#handling.size >= this.#concurrency,
+      giveBack: (epoch, through) => void requests.notify({ do: "return", to, epoch, through, running: this.running }),
+    });
     this.#lease = new Lease(port, () => {
       const head = {
         do: selector ? "consume2" : "consume",
@@ -127,6 +136,9 @@ export class QueueConsumer {
         selector,
         observe,
         passive: true,
+        paced: !options.credit,
+        marks: true,
+        skipsExpired: true,
         receipts,
         socket: receipts ? port.feedMode?.() : undefined,
         progress: this.#feed.items.stream ? this.#feed.disclose() : undefined,
@@ -134,7 +146,7 @@ export class QueueConsumer {
         running: this.#leased ? this.running : undefined,
         confirms: durable ? true : undefined,
       };
-      return requests.request(at, head, this.#withdrawal.signal).then((grant) => this.#checkRevision(grant));
+      return requests.request(at, head, this.#withdrawal.signal).then((grant) => this.#takeGrant(grant));
     });
     this.#endpoint = port.open(to, (message) => this.#receive(message));
     const holds = (): boolean => this.#leased && this.#workers > 0;
@@ -147,7 +159,7 @@ export class QueueConsumer {
         to,
         terms: this.#acknowledged > 0 ? undefined : terms,
         seen: this.#seen.save(this.#handling),
-        revision: this.#revision,
+        revision: this.#losses.answered,
       }),
       ending: () => ({ to: requests.service, value: line({ do: "close", to }) }),
     });
@@ -225,7 +237,7 @@ export class QueueConsumer {
   // After an interruption, a new consumer under a lease loses nothing, and has the node take back all that is in doubt.
   #takeSaved({ saved, lostAt, discard }: Slot<SavedConsumer>, terms: string): SavedConsumer | undefined {
     const continues = saved?.terms === terms && !(this.#leased && lostAt);
-    if (continues || !this.#leased) this.#revision = saved?.revision;
+    if (continues || !this.#leased) this.#losses.answered = saved?.revision;
     if (continues) return saved;
     discard();
     return undefined;
@@ -256,7 +268,9 @@ export class QueueConsumer {
     if (!isNew) return false;
     if (!job.receipt) this.#acknowledged++;
     this.#prefetched.push({ job, renewals: this.#lease.requested, handled });
+    this.#prefetch.add(job);
     if (this.#workers < this.#concurrency) this.#worked = this.#work();
+    this.#prefetch.watch();
     // Jobs under a lease may take long, and other consumers can take those that wait.
     if (this.#leased) this.#renewals.schedule();
     else if (this.#prefetched.size > 0) this.#holdUp.start();
@@ -272,6 +286,9 @@ export class QueueConsumer {
     this.#workers++;
     for (let next = this.#prefetched.take(); next; next = this.#prefetched.take()) {
       if (next.job.group) this.#prefetched.lock(next);
+      this.#noteLoss(next.job);
+      const unsure = next.job.expires && this.#lease.clock.needsReading(next.job, this.#port.now());
+      if (unsure) await this.#renew();
       let ours = !this.#returns.skips(next.job) && this.#isOurs(next, 0);
       for (let confirmed = 0; ours === undefined; ours = this.#isOurs(next, confirmed)) {
         if (await this.#renew()) confirmed++;
@@ -283,20 +300,24 @@ export class QueueConsumer {
       next.handled?.();
     }
     this.#workers--;
+    if (this.#workers === 0) this.#losses.warn();
   }
 
   #isOurs({ job, renewals }: Prefetched, confirmed: number): boolean | undefined {
-    return !this.#stopped && (!this.#leased || !job.epoch || this.#lease.covers(job, renewals, confirmed));
+    if (this.#stopped || this.#prefetch.hasGivenBack(job)) return false;
+    return !this.#leased || !job.epoch || this.#lease.covers(job, renewals, confirmed);
   }
 
   async #handle(job: Job): Promise<void> {
     const { delivery } = job;
+    if (job.expires && job.expires < this.#lease.clock.earliest(this.#port.now()))
+      return void this.#requests.notify({ do: "return", to: this.#endpoint.address, delivery, expired: true });
     const handler = this.#handler;
     let outcome: { do: string; reason?: string; final?: true } = { do: "accept" };
     this.#handling.add(delivery);
     this.#unsettled.add(delivery);
     try {
-      await handler(toDelivered(job));
+      await this.#prefetch.run(job, () => handler(toDelivered(job)));
     } catch (cause) {
       this.#returns.add(job);
       outcome = { do: "return", reason: reasonOf(cause), final: isPermanent(cause) || undefined };
@@ -333,16 +354,24 @@ export class QueueConsumer {
     await retry(this.#port, () => this.#requests.request(this.#at, head), pause).catch(() => undefined);
   }
 
-  // Warns if the answer to a renewal shows that a subscriber may have missed messages.
-  #checkRevision(grant: Grant): Grant {
+  #takeGrant(grant: Grant): Grant {
     const revision = grant.revision ?? (this.#leased ? 0 : (grant.epoch ?? 0)); // compat(0.6.0): the epoch
-    const known = this.#revision ?? (grant.missed ? 0 : revision);
-    const missed = revision !== 0 && revision !== known;
-    this.#revision = revision;
-    const topic = this.#at;
-    if (missed) this.#port.warn({ code: "missed", topic, text: `a subscriber of ${topic} may have missed messages` });
-    if (grant.missed) this.#notify({ revision }).catch(() => undefined); // the next run is then told again
+    this.#prefetch.patience = grant.patience ?? 0;
+    this.#prefetch.watch();
+    this.#losses.answer(revision, grant.missed);
+    // A subscription that was made anew follows the messages that the handler still has of the previous one.
+    if (this.#leased || this.#workers === 0 || grant.epoch === this.#lease.epoch) this.#losses.warn();
+    if (grant.missed) this.#confirmLoss(revision);
     return grant;
+  }
+
+  #noteLoss({ epoch, revision }: Job): void {
+    if (revision || epoch === this.#lease.epoch) this.#losses.reach(revision);
+    if (revision && this.#durable) this.#confirmLoss(revision);
+  }
+
+  #confirmLoss(revision: number): void {
+    this.#notify({ revision }).catch(() => undefined); // the next run is then told again
   }
 
   // Reports each refusal once. A node that cannot be reached is simply asked again.
