@@ -84,10 +84,15 @@ func (r *request) claimKey(number uint64) claimKey {
 	return claimKey{r.runtime, r.login.User().ID(), number}
 }
 
-// acceptLate serves an accept for a delivery that no consumer of the client holds any more.
+// acceptLate serves an accept for a delivery that no consumer of the client holds any more. A return ends the claim
+// too, or resumeJobs could give the client a job that it will never settle again.
 func (r *request) acceptLate() {
-	if r.Do == "accept" && r.Delivery != 0 && r.login != nil {
-		r.service.lostJobs.take(r.claimKey(r.Delivery)).Accept()
+	if r.Do != "accept" && r.Do != "return" || r.Delivery == 0 || r.login == nil {
+		return
+	}
+	claim := r.service.lostJobs.take(r.claimKey(r.Delivery))
+	if r.Do == "accept" {
+		claim.Accept()
 	}
 }
 

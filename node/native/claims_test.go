@@ -85,3 +85,15 @@ func TestAClientThatHasSurvivedGetsItsSuspectsTogether(t *testing.T) {
 		})
 	}
 }
+
+// A client lists a job as running until its result is confirmed, and sends that result only once.
+func TestAJobThatFailedLateIsDeliveredAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, p, job := loseJob(t)
+		ask(t, s, from, message.DestinationRequest{Do: "return", To: job.to, Delivery: job.number})
+		ask(t, s, from, message.DestinationRequest{
+			Do: "consume", At: "queue:///q", To: job.to, Life: "run", Credit: 1, Running: []uint64{job.number},
+		})
+		expect(t, p.taken(), "mine job again")
+	})
+}
