@@ -38,7 +38,7 @@ func (cl Claim) Accept() {
 }
 
 // Resume gives the message to a new consumer of its queue, in place of the one that lost it. It uses no credit, and
-// does not call the receiver. It returns nil unless the message is waiting.
+// does not call the receiver. It returns nil unless the message is waiting, and the consumer may have its group.
 func (cl Claim) Resume(successor Consumer) *Delivery {
 	c, isLocal := successor.(*consumer)
 	if !isLocal || cl.queue.Value() != c.queue {
@@ -48,10 +48,18 @@ func (cl Claim) Resume(successor Consumer) *Delivery {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	d := cl.waiting(q)
-	if d == nil || c.closed {
+	if d == nil || c.closed || c.standsBy() {
+		return nil
+	}
+	assigned := q.dispatcher.groupConsumer(d)
+	if assigned != nil && assigned != c {
 		return nil
 	}
 	q.backlog.take(d)
+	if assigned == nil {
+		q.dispatcher.assignGroup(d, c)
+	}
+	d.resumed = true
 	d.Attempt = cl.attempt - 1 // it is still the same attempt
 	d.suspicion = 0
 	d.Seen()

@@ -143,14 +143,19 @@ func (dp *dispatcher) choose(d *Delivery) *consumer {
 		return nil
 	}
 	dp.turn = at + 1
+	dp.assignGroup(d, best)
+	return best
+}
+
+// assignGroup gives a consumer the later messages of d's group, if d has one.
+func (dp *dispatcher) assignGroup(d *Delivery, c *consumer) {
 	if group := d.Message.Group; group != "" && !dp.q.options.firstOnly {
 		if dp.groups == nil {
 			dp.groups = map[uint32][]*consumer{}
 		}
 		bucket := groupOf(group)
-		dp.groups[bucket] = append(dp.groups[bucket], best)
+		dp.groups[bucket] = append(dp.groups[bucket], c)
 	}
-	return best
 }
 
 // groupConsumer returns the consumer that the message's group is assigned to, if any. A group gets an additional

@@ -16,7 +16,7 @@ type heldGroup struct {
 	consumer        *consumer
 	key             string
 	held, heldBytes int
-	retries         int         // the held messages that have failed before
+	retries         int         // the held messages that have failed before, or were resumed
 	pause           *time.Timer // runs while the group waits after a failure
 	// aside has the messages that dispatch skipped because the group was at its limit, with placeholders for pages.
 	// They precede all other waiting messages of the group.
@@ -59,7 +59,7 @@ func (c *consumer) countHeld(d *Delivery, sign int) {
 	g := c.group(key)
 	g.held += sign
 	g.heldBytes += sign * d.charge.size
-	g.retries += sign * int(bit(d.Attempt > 1))
+	g.retries += sign * int(bit(d.Attempt > 1 || d.resumed))
 	g.forgetIfEmpty()
 }
 

@@ -94,6 +94,8 @@ type Delivery struct {
 	Again bool
 	// suspicion is described at Suspicion.
 	suspicion uint8
+	// resumed is set by Claim.Resume. The client cannot tell which deliveries follow this one, so its group must wait.
+	resumed bool
 	// minBackoff is the minimum redelivery backoff in milliseconds; see ReturnAfter.
 	minBackoff atomic.Uint32
 	// Giver is the source of the delivery, and receives its outcome.
