@@ -36,16 +36,21 @@ func (c *Consumer) CloseAndWait(ctx context.Context) error {
 	return err
 }
 
+// close calls wait outside c.closed, where it would block a handler that it waits for and that closes the consumer too.
 func (c *Consumer) close(ctx context.Context, forget bool, wait func()) (err error) {
-	c.closed.Do(func() {
-		c.closing.Store(true)
-		c.stop()
-		if !c.nodeKeepsJobs.Load() { // compat(0.8.0): such a node keeps only one
-			wait()
-		}
-		err = c.requestClose(ctx, forget)
+	c.closing.Store(true)
+	c.stop()
+	if !c.nodeKeepsJobs.Load() { // compat(0.8.0): such a node keeps only one
 		wait()
+	}
+	requested := false
+	c.closed.Do(func() {
+		requested = true
+		err = c.requestClose(ctx, forget)
 	})
+	if requested {
+		wait()
+	}
 	return err
 }
 

@@ -1,0 +1,28 @@
+package host_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hyroute/hyroute/host"
+)
+
+func TestAHandlerMayCloseAConsumerThatWaitsForIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		queue := serveInBubble(t, "").Connect(host.Options{}).Queue("jobs")
+		begun, proceed := make(chan struct{}), make(chan *host.Consumer)
+		consumer, err := queue.Consume(t.Context(), func(*host.Delivered) error {
+			close(begun)
+			return (<-proceed).Close(t.Context())
+		})
+		host.Check(t, err)
+		host.Check(t, queue.Send(t.Context(), "job"))
+		<-begun
+		time.AfterFunc(time.Second, func() { proceed <- consumer })
+		limit, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		host.Check(t, consumer.CloseAndWait(limit))
+	})
+}
