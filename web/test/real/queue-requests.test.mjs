@@ -120,3 +120,15 @@ test("a restart of the node fails the waiting requests, and no later ones", asyn
   await lost;
   assert.equal((await meanwhile).value, "meanwhile");
 });
+
+test("a small reply does not wait behind other sends, where its job's acknowledgement would overtake it", async (t) => {
+  const [me, worker] = [await node.join(t), await node.join(t)];
+  const sends = [];
+  await worker.queue("overtaking").consume((message) => {
+    const { replyTo, correlationId } = message;
+    sends.push(worker.queue(replyTo).send(new Blob(["still being read"]), { correlationId }));
+    return message.reply("quick");
+  });
+  assert.equal((await me.queue("overtaking").request("go")).value, "quick");
+  await Promise.all(sends);
+});

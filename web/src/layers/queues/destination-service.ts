@@ -31,9 +31,13 @@ const contentTypes: Readonly<Record<number, string>> = {
   [formCbor]: "application/cbor",
 };
 
-// The largest body that stays in the lane of the acknowledgements on any link. host/internal/queues/reply.go has the
-// same value.
+// The largest body that may take the lane of the acknowledgements. host/internal/queues/reply.go has the same value.
 const maxQuickReply = 1024;
+
+/** Whether a message is a small reply that needs no permission. */
+function isQuickReply(at: string, { role, bytes }: Outgoing): boolean {
+  return role === "reply" && at.startsWith("temp-") && !(bytes instanceof Promise) && bytes.length <= maxQuickReply;
+}
 
 /** A message for a queue or topic, as captured at the call. */
 export interface Outgoing extends Body {
@@ -110,12 +114,15 @@ export class DestinationService implements Layer {
       text: form === formText || form === formJson,
       ttl,
     };
-    const post = (body: Uint8Array): void =>
-      void this.#post(at, head, body, message).then(() => result.resolve(), result.reject);
+    const quick = isQuickReply(at, message);
+    const post = (body: Uint8Array): void => {
+      const posted = quick ? this.#postReply(at, head, body, message) : this.#post(at, head, body, message);
+      posted.then(() => result.resolve(), result.reject);
+    };
     const forget = (): boolean => this.#sending.delete(message);
     this.#sending.add(message);
     result.promise.then(forget, forget);
-    if (!(bytes instanceof Promise) && !this.#order.has(at)) post(bytes);
+    if (!(bytes instanceof Promise) && (quick || !this.#order.has(at))) post(bytes);
     else {
       this.#order.add(at, async () => {
         await Promise.race([result.promise, bytes]).then((body) => body && post(body), result.reject);
@@ -139,12 +146,13 @@ export class DestinationService implements Layer {
    * Waits for a reply that was sent, unless it is small and needs no permission: the job's acknowledgement then follows
    * it, so the handler may go on. It is no error if the caller's temporary queue is gone or full.
    */
-  async awaitReply(replyTo: string, { bytes, result }: Outgoing): Promise<void> {
+  async awaitReply(replyTo: string, message: Outgoing): Promise<void> {
+    const { result } = message;
     if (!replyTo.startsWith("temp-")) return result.promise;
     const sent = result.promise.catch((error: HyrouteError) => {
       if (error.reason !== "not-found" && error.reason !== "queue-full") throw error;
     });
-    if (bytes instanceof Promise || bytes.length > maxQuickReply || !this.#port.node().connected) return sent;
+    if (!isQuickReply(replyTo, message) || !this.#port.node().connected) return sent;
     sent.catch((cause) =>
       this.#port.warn({ code: "undelivered", text: `a reply may be lost: ${cause.message}`, cause }),
     );
@@ -260,6 +268,17 @@ export class DestinationService implements Layer {
     this.#closed = error;
     this.#answers?.stop(error);
     for (const consumer of this.#consumers) consumer.stop();
+  }
+
+  // It takes no place among the sends, which may wait or use another lane, where the acknowledgement would overtake it.
+  #postReply(at: string, head: Head, body: Uint8Array, message: Outgoing): Promise<unknown> {
+    const { due, signal } = message;
+    const id = crypto.getRandomValues(new Uint32Array(3)).join(".");
+    const encode = (): Uint8Array => {
+      message.posted = true;
+      return concat([line({ ...head, id }), body]);
+    };
+    return this.#requests.repeat(at, head, { due, signal, encode, pause: () => sleep(this.#port, retryDelay) });
   }
 
   async #post(at: string, head: Head, body: Uint8Array, message: Outgoing): Promise<void> {
