@@ -19,6 +19,9 @@ func ClaimOf(d *Delivery) Claim {
 	return Claim{weak.Make(q), d.number, d.since, d.Message.Priority(), d.Attempt}
 }
 
+// A withdrawer is a Receiver that can drop a delivery which it has not passed on. Withdraw is called like Deliver.
+type withdrawer interface{ Withdraw(*Delivery) }
+
 // Accept acknowledges the message if it is still in its queue, even if another consumer holds it.
 func (cl Claim) Accept() {
 	q := cl.queue.Value()
@@ -31,7 +34,11 @@ func (cl Claim) Accept() {
 		q.backlog.take(d)
 		q.unacked.accept(d)
 	} else if d := cl.held(q); d != nil {
+		holder, tells := d.consumer.receiver.(withdrawer)
 		q.unacked.settle(d, Accepted)
+		if tells {
+			holder.Withdraw(d)
+		}
 	}
 	q.loader.settled()
 	q.dispatcher.update()

@@ -2,6 +2,7 @@ package native
 
 import (
 	"container/list"
+	"slices"
 	"sync"
 	"time"
 
@@ -108,6 +109,25 @@ func (r *request) resumeJobs(cons *consumer) {
 			r.service.lostJobs.add(key, claim)
 		}
 	}
+}
+
+// Withdraw forgets a delivery that an earlier consumer has accepted late, unless the client has it already. A peer node
+// gets it anyway, because it has counted it against its credit.
+func (s *sessionSender) Withdraw(d *broker.Delivery) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i := slices.IndexFunc(s.unsent, func(number uint64) bool { return s.pending[number] == d })
+	if i < 0 || s.pull != nil {
+		return
+	}
+	delete(s.pending, s.unsent[i])
+	s.unsent = slices.Delete(s.unsent, i, i+1)
+	if len(s.unsent) == 0 {
+		s.isolation.stopTimer()
+	}
+	s.noteSettled()
+	s.send()
+	s.grantLater()
 }
 
 // adopt takes over a delivery that an earlier consumer has sent.

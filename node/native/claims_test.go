@@ -97,3 +97,19 @@ func TestAJobThatFailedLateIsDeliveredAgain(t *testing.T) {
 		expect(t, p.taken(), "mine job again")
 	})
 }
+
+func TestASuspectThatIsAcknowledgedLateIsNotSentAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, p := withPost(t)
+		consume(t, s, me, "mine", "run", "q", 3)
+		send(t, s, "q", "1", "2", "3")
+		_, second, _ := <-p, <-p, <-p
+		s.Present(me, false)
+		time.Sleep(time.Minute)
+		consume(t, s, other, "other", "", "q", 3)
+		first := <-p
+		ask(t, s, from, message.DestinationRequest{Do: "accept", To: second.to, Delivery: second.number})
+		ask(t, s, other+"/destinations", message.DestinationRequest{Do: "accept", To: first.to, Delivery: first.number})
+		expect(t, p.taken(), "other 3 again")
+	})
+}
