@@ -19,6 +19,9 @@ func ClaimOf(d *Delivery) Claim {
 	return Claim{weak.Make(q), d.number, d.since, d.Message.Priority(), d.Attempt}
 }
 
+// A withdrawer is a Receiver that can drop a delivery which it has not passed on. Withdraw is called like Deliver.
+type withdrawer interface{ Withdraw(*Delivery) }
+
 // Accept acknowledges the message if it is still in its queue, even if another consumer holds it.
 func (cl Claim) Accept() {
 	q := cl.queue.Value()
@@ -31,14 +34,18 @@ func (cl Claim) Accept() {
 		q.backlog.take(d)
 		q.unacked.accept(d)
 	} else if d := cl.held(q); d != nil {
+		holder, tells := d.consumer.receiver.(withdrawer)
 		q.unacked.settle(d, Accepted)
+		if tells {
+			holder.Withdraw(d)
+		}
 	}
 	q.loader.settled()
 	q.dispatcher.update()
 }
 
 // Resume gives the message to a new consumer of its queue, in place of the one that lost it. It uses no credit, and
-// does not call the receiver. It returns nil unless the message is waiting.
+// does not call the receiver. It returns nil unless the message is waiting, and the consumer may have its group.
 func (cl Claim) Resume(successor Consumer) *Delivery {
 	c, isLocal := successor.(*consumer)
 	if !isLocal || cl.queue.Value() != c.queue {
@@ -48,10 +55,18 @@ func (cl Claim) Resume(successor Consumer) *Delivery {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	d := cl.waiting(q)
-	if d == nil || c.closed {
+	if d == nil || c.closed || c.standsBy() {
+		return nil
+	}
+	assigned := q.dispatcher.groupConsumer(d)
+	if assigned != nil && assigned != c {
 		return nil
 	}
 	q.backlog.take(d)
+	if assigned == nil {
+		q.dispatcher.assignGroup(d, c)
+	}
+	d.resumed = true
 	d.Attempt = cl.attempt - 1 // it is still the same attempt
 	d.suspicion = 0
 	d.Seen()

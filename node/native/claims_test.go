@@ -85,3 +85,31 @@ func TestAClientThatHasSurvivedGetsItsSuspectsTogether(t *testing.T) {
 		})
 	}
 }
+
+// A client lists a job as running until its result is confirmed, and sends that result only once.
+func TestAJobThatFailedLateIsDeliveredAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, p, job := loseJob(t)
+		ask(t, s, from, message.DestinationRequest{Do: "return", To: job.to, Delivery: job.number})
+		ask(t, s, from, message.DestinationRequest{
+			Do: "consume", At: "queue:///q", To: job.to, Life: "run", Credit: 1, Running: []uint64{job.number},
+		})
+		expect(t, p.taken(), "mine job again")
+	})
+}
+
+func TestASuspectThatIsAcknowledgedLateIsNotSentAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, p := withPost(t)
+		consume(t, s, me, "mine", "run", "q", 3)
+		send(t, s, "q", "1", "2", "3")
+		_, second, _ := <-p, <-p, <-p
+		s.Present(me, false)
+		time.Sleep(time.Minute)
+		consume(t, s, other, "other", "", "q", 3)
+		first := <-p
+		ask(t, s, from, message.DestinationRequest{Do: "accept", To: second.to, Delivery: second.number})
+		ask(t, s, other+"/destinations", message.DestinationRequest{Do: "accept", To: first.to, Delivery: first.number})
+		expect(t, p.taken(), "other 3 again")
+	})
+}
