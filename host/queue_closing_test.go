@@ -2,6 +2,7 @@ package host_test
 
 import (
 	"context"
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,6 +22,24 @@ func TestAHandlerMayCloseAConsumerThatWaitsForIt(t *testing.T) {
 		host.Check(t, queue.Send(t.Context(), "job"))
 		<-begun
 		time.AfterFunc(time.Second, func() { proceed <- consumer })
+		limit, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		host.Check(t, consumer.CloseAndWait(limit))
+	})
+}
+
+func TestClosingDoesNotWaitForAHandlerThatEndedItsGoroutine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		queue := serveInBubble(t, "").Connect(host.Options{}).Queue("jobs")
+		begun := make(chan struct{})
+		consumer, err := queue.Consume(t.Context(), func(*host.Delivered) error {
+			close(begun)
+			runtime.Goexit()
+			return nil
+		})
+		host.Check(t, err)
+		host.Check(t, queue.Send(t.Context(), "job"))
+		<-begun
 		limit, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		host.Check(t, consumer.CloseAndWait(limit))

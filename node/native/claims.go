@@ -85,10 +85,24 @@ func (r *request) claimKey(number uint64) claimKey {
 	return claimKey{r.runtime, r.login.User().ID(), number}
 }
 
+// holds reports whether the client's consumer at an address has an unsettled job with this number.
+func (c *client) holds(to string, number uint64) bool {
+	cons := c.consumers[to]
+	if cons == nil || cons.session == nil {
+		return false
+	}
+	cons.session.mu.Lock()
+	defer cons.session.mu.Unlock()
+	return cons.session.pending[number] != nil
+}
+
 // acceptLate serves an accept for a delivery that no consumer of the client holds any more. A return ends the claim
 // too, or resumeJobs could give the client a job that it will never settle again.
-func (r *request) acceptLate() {
+func (r *request) acceptLate(c *client) {
 	if r.Do != "accept" && r.Do != "return" || r.Delivery == 0 || r.login == nil {
+		return
+	}
+	if c != nil && c.holds(r.To, r.Delivery) { // an ordinary result does not take the lock that all clients share
 		return
 	}
 	claim := r.service.lostJobs.take(r.claimKey(r.Delivery))

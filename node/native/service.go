@@ -363,7 +363,7 @@ func (r *request) own(c *client, d address.Destination) error {
 // release serves accept, return, close and leave. It is no error if the consumer is gone already.
 func (r *request) release() {
 	c := r.service.client(r.runtime)
-	r.acceptLate()
+	r.acceptLate(c)
 	if c == nil {
 		return
 	}

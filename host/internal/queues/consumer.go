@@ -316,7 +316,7 @@ func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err er
 		return // the node requeues the message
 	}
 	if err == nil {
-		err = c.handler(head, body)
+		err = c.callHandler(head, body)
 	}
 	if c.shared {
 		c.warnIfSilent()
@@ -352,6 +352,23 @@ func (c *Consumer) awaitReturn(request *message.DestinationRequest) {
 	}
 	pause := func(*layer.Error, int) time.Duration { return retryDelay }
 	_ = layer.Retry(c.ctx, c.client.port, ask, pause) // fails only if the consumer has ended
+}
+
+// callHandler runs the handler. If that ends its goroutine, as t.Fatal does, the job stops counting as running, so that
+// closing does not wait for it.
+func (c *Consumer) callHandler(head *message.DestinationDelivery, body []byte) error {
+	returned := false
+	defer func() {
+		if !returned {
+			c.client.work.Update(func() {
+				c.finish(head.Delivery)
+				c.forget(head.Delivery)
+			})
+		}
+	}()
+	err := c.handler(head, body)
+	returned = true
+	return err
 }
 
 // begin reports whether a handler may start, and if so records the delivery as running.

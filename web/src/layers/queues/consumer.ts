@@ -214,7 +214,8 @@ export class QueueConsumer {
     if (!this.#lease.keepsJobs && this.#handling.size > 1) await waited; // compat(0.8.0): the node keeps only one
     const closed = this.#requestClose(forget);
     if (wait === undefined) return void (await Promise.all([closed, waited]));
-    await Promise.all([waited, sleep(this.#port, wait, closed)]);
+    const closedOrLate = Promise.race([closed, sleep(this.#port, wait, closed)]);
+    await Promise.all([waited, closedOrLate]);
     const { size } = this.#unsettled;
     if (size > 0) throw new HyrouteError("expired", `${this.#at}: ${size} job(s) have not finished within ${wait} ms`);
   }
