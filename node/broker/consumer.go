@@ -66,8 +66,19 @@ func (c *consumer) Resume(r Receiver) {
 		c.receiver = r
 		c.suspended = false
 		q.consumers.attach(c)
+		c.regainGroups()
 	} else if q.deleted && c.suspended {
 		NotifyEnd(r, ErrNoAddress) // the deletion told only the active consumers
+	}
+}
+
+// regainGroups assigns the groups of the held messages to the consumer again, unless another has taken them.
+func (c *consumer) regainGroups() {
+	dp := &c.queue.dispatcher
+	for _, d := range c.held.appendTo(nil) {
+		if dp.groupConsumer(d) == nil {
+			dp.assignGroup(d, c)
+		}
 	}
 }
 

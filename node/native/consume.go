@@ -151,10 +151,11 @@ func (r *request) chooseSender(cons *consumer, from destinations.Resolution, opt
 	private := from.Host == "" && !cons.shared && !cons.durable
 	cons.plain = private && !from.Temporary
 	cons.recalls = from.Host == "" && r.Concurrency > 0 // what a peer has in flight cannot be taken back
-	if r.Credit <= 0 || r.Paced {
+	cons.givesBack = r.Paced && cons.shared && cons.recalls
+	// A worker that cannot give jobs back keeps its window, or it would hold thousands of slow ones after a fast burst.
+	if cons.givesBack || !cons.shared && (r.Credit <= 0 || r.Paced) {
 		cons.pace = newPace(cons, r.Concurrency)
 	}
-	cons.givesBack = r.Paced && cons.shared && cons.recalls
 	options.RetriesAlone = cons.recalls
 	_, tracks := r.service.Runtime.(TrackingRuntime)
 	receipts := r.Receipts && tracks && cons.recalls && private

@@ -85,14 +85,17 @@ func (cons *consumer) mayBeSkipped(d *broker.Delivery) bool {
 	return cons.skipsExpired && !d.Message.Expires.IsZero() && time.Now().After(d.Message.Expires)
 }
 
-// acceptLater accepts a delivery after receiptLead, unless the client says that it has skipped it.
-func (cons *consumer) acceptLater(n uint64, d *broker.Delivery) {
-	cons.doubtful.add(n, d)
+// acceptLater accepts doubtful deliveries after receiptLead, except those that the client says it has skipped.
+func (cons *consumer) acceptLater(numbers ...uint64) {
 	time.AfterFunc(receiptLead, func() {
-		if d := cons.doubtful.take(n); d != nil {
-			d.Accept()
-			cons.noteProgress()
+		var handled []*broker.Delivery
+		for _, n := range numbers {
+			if d := cons.doubtful.take(n); d != nil {
+				handled = append(handled, d)
+			}
 		}
+		broker.AcceptAll(handled)
+		cons.noteProgress()
 	})
 }
 
@@ -131,6 +134,7 @@ func (s *feedSender) settleExpired(n uint64) {
 // takeHandled removes the deliveries up to a number, and returns those to accept now. The lock is held.
 func (s *feedSender) takeHandled(number uint64) []*broker.Delivery {
 	var doubtful map[*broker.Delivery]bool
+	var numbers []uint64
 	count := s.pending.countThrough(number)
 	s.countFinished(count)
 	for _, d := range s.pending.all[:count] {
@@ -141,7 +145,11 @@ func (s *feedSender) takeHandled(number uint64) []*broker.Delivery {
 			doubtful = map[*broker.Delivery]bool{}
 		}
 		doubtful[d.Delivery] = true
-		s.acceptLater(d.number, d.Delivery)
+		numbers = append(numbers, d.number)
+		s.doubtful.add(d.number, d.Delivery)
+	}
+	if len(numbers) > 0 {
+		s.acceptLater(numbers...)
 	}
 	return slices.DeleteFunc(s.pending.takeThrough(number), func(d *broker.Delivery) bool { return doubtful[d] })
 }

@@ -48,8 +48,8 @@ func (s *sessionSender) giveBack(r *message.DestinationRequest) {
 	})
 }
 
-// watchUnsent gives back the deliveries that wait at the node because of their size, if the client settles none in
-// time. The client cannot know of them. mu is held.
+// watchUnsent gives back the deliveries that wait too long at the node, because of their size or a suspect. The client
+// cannot know of them. mu is held.
 func (s *sessionSender) watchUnsent() {
 	if !s.cons.givesBack || s.watchesUnsent {
 		return
@@ -59,7 +59,8 @@ func (s *sessionSender) watchUnsent() {
 	s.after(s.cons.patience(), func() {
 		s.takeBack(func() []*broker.Delivery {
 			s.watchesUnsent = false
-			if len(s.unsent) > 0 && s.unsent[0] <= last {
+			waited := len(s.unsent) > 0 && s.unsent[0] <= last
+			if waited && !s.cons.client.away.Load() { // an absent client's groups are free, and would lose their order
 				return s.takeUnsent()
 			}
 			s.send()

@@ -42,7 +42,8 @@ func (s *sessionSender) acceptByReceipt(number uint64) {
 		return
 	}
 	if s.cons.mayBeSkipped(d) {
-		s.cons.acceptLater(number, d)
+		s.cons.doubtful.add(number, d)
+		s.cons.acceptLater(number)
 	} else {
 		d.Accept()
 	}

@@ -382,7 +382,7 @@ func (r *request) release() {
 		}
 	case r.Do == "close" && r.To == "":
 		r.service.deleteTemporaries(c, func(d temporary) bool { return d.String() == r.At })
-	case cons == nil, r.login == nil && !cons.plain:
+	case cons == nil, r.login == nil && !cons.plain && r.Through == 0:
 	case r.Do == "close":
 		c.close(cons, &r.DestinationRequest)
 		r.service.leaveIfEmpty(c)

@@ -150,6 +150,7 @@ func (s *sessionSender) send() {
 		}
 		waits := s.isolates(d)
 		if waits {
+			s.watchUnsent()
 			return
 		}
 		if s.suspicionOf(d) > 0 {

@@ -61,6 +61,7 @@ func (c *Consumer) checkPrefetch(epoch, delivery uint64) {
 	c.client.work.Update(func() {
 		p.timing = false
 		switch {
+		case p.patience == 0: // the consumer has moved to a node that takes nothing back
 		case c.ctx.Err() != nil || c.workers.waiting() == 0:
 		case epoch != p.epoch || p.begun >= delivery || c.handlers < c.concurrency:
 			c.watchPrefetch()

@@ -1,3 +1,4 @@
+import { slept } from "../../base/clock.ts";
 import type { Job } from "./delivered.ts";
 import type { Grant } from "./lease.ts";
 
@@ -10,6 +11,7 @@ const maxError = 200;
 export class NodeClock {
   #reading = 0;
   #readAt = 0;
+  #sleptAtReading = 0;
   #epoch: number | undefined;
   // The epoch of the last delivery that asked for a reading.
   #checked: number | undefined;
@@ -19,6 +21,7 @@ export class NodeClock {
     const known = epoch === this.#epoch ? this.earliest(now) : 0;
     this.#reading = Math.min(Math.max(clock, known), clock + now - askedAt);
     this.#readAt = now;
+    this.#sleptAtReading = slept;
     this.#epoch = epoch;
   }
 
@@ -34,6 +37,7 @@ export class NodeClock {
     }
     const doubt = 2 * drift * (now - this.#readAt);
     const left = expires - this.earliest(now);
-    return doubt > maxError && left >= 0 && left < doubt;
+    if (left < 0) return slept !== this.#sleptAtReading; // a step of the wall clock looks like sleep
+    return doubt > maxError && left < doubt;
   }
 }

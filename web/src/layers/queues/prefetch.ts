@@ -58,6 +58,7 @@ export class Prefetch {
     this.#timing = true;
     const check = (): void => {
       this.#timing = false;
+      if (!this.patience) return; // the consumer has moved to a node that takes nothing back
       if (this.#begun < watched && this.#hooks.waits() && this.#hooks.busy()) this.#giveBack();
       this.watch();
     };
