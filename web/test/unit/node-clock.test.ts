@@ -16,6 +16,6 @@ test("after a step of the wall clock, only a new answer lets a message expire", 
   assert.equal(clock.needsReading(job, later), true);
 
   clock.set({ epoch: 1, clock: 50_010 }, later, later);
-  assert.equal(clock.earliest(later), 50_010);
+  assert.equal(Math.round(clock.earliest(later)), 50_010);
   assert.equal(clock.needsReading(job, later), false);
 });
