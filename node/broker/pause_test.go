@@ -1,21 +1,31 @@
 package broker
 
 import (
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
 // handedOver takes what a receiver has got.
-type handedOver []*Delivery
+type handedOver struct {
+	mu  sync.Mutex
+	all []*Delivery
+}
 
-func (b *handedOver) Deliver(d *Delivery) { *b = append(*b, d) }
+func (b *handedOver) Deliver(d *Delivery) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.all = append(b.all, d)
+}
 
 func (b *handedOver) next(t *testing.T, want string) *Delivery {
 	t.Helper()
 	synctest.Wait()
-	got := *b
-	*b = nil
+	b.mu.Lock()
+	got := b.all
+	b.all = nil
+	b.mu.Unlock()
 	if len(got) == 0 && want == "" {
 		return nil
 	}

@@ -1,6 +1,5 @@
 import { slept } from "../../base/clock.ts";
 import type { Job } from "./delivered.ts";
-import type { Grant } from "./lease.ts";
 
 // The most by which two clocks are assumed to differ in speed.
 const drift = 0.0005;
@@ -17,7 +16,7 @@ export class NodeClock {
   #checked: number | undefined;
 
   /** An answer that was held up on its way does not set the clock back. */
-  set({ clock = 0, epoch }: Grant, askedAt: number, now: number): void {
+  set({ clock = 0, epoch }: { clock?: number; epoch?: number }, askedAt: number, now: number): void {
     const known = epoch === this.#epoch ? this.earliest(now) : 0;
     this.#reading = Math.min(Math.max(clock, known), clock + now - askedAt);
     this.#readAt = now;
