@@ -127,6 +127,7 @@ func (n *testNode) contents() string {
 		}
 	}
 	for _, s := range b.Subscriptions() {
+		s.Figures = broker.Figures{Bytes: s.Figures.Bytes} // the others change with time
 		lines = append(lines, fmt.Sprint(s))
 		describe(must(b.Subscription(s.ID, broker.Settings{})).Browse())
 	}
