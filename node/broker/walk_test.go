@@ -61,6 +61,9 @@ func (q *queue) check() (wrong []string) {
 		blocked += walkAll("blocked", &c.blocked, func(d *Delivery) bool {
 			return waits(d) && d.blocked == c && d.backoff == nil && c.credit == 0 && q.dispatcher.groupConsumer(d) == c
 		})
+		for key, g := range c.groups {
+			walkAll("aside", &g.aside, func(d *Delivery) bool { return waits(d) && d.Message.Group == key && d.backoff == nil })
+		}
 		if c.credit > 0 {
 			hungry++
 		}
