@@ -31,9 +31,13 @@ func newCatalogue(c *Config) catalogue {
 // SetExternalIssuers sets the issuers for further ICE servers, beside Config.Issuer. Connected clients get the new
 // servers within Limits.PingEvery.
 func (n *Node) SetExternalIssuers(issuers []Issuer) {
-	issuers = slices.Clone(issuers)
-	n.catalogue.external.Store(&issuers)
+	n.catalogue.setExternal(slices.Clone(issuers))
 }
+
+func (c catalogue) setExternal(issuers []Issuer) { c.external.Store(&issuers) }
+
+// externalIssuers returns a new pointer after each change.
+func (c catalogue) externalIssuers() *[]Issuer { return c.external.Load() }
 
 // issuers returns all issuers, in the order of their servers.
 func (c catalogue) issuers() (all []Issuer) {
@@ -181,7 +185,7 @@ func (st *settings) appendICE(b []byte, runtime address.Address) []byte {
 	if address.IsRuntimeID(runtime.ID()) {
 		user = runtime.ID()
 	}
-	st.toldExternal.Store(st.client.node.catalogue.external.Load()) // first, so that a change in between is sent later
+	st.toldExternal.Store(st.client.node.catalogue.externalIssuers()) // first, so that a change in between is sent later
 	list, lifetime := st.client.node.catalogue.iceServers(user, st.stun)
 	st.told.Store(nil)
 	b = append(append(b, `,"iceServers":`...), list...)
@@ -210,7 +214,7 @@ func (st *settings) renew() {
 // iceIsDue reports whether the issuers have changed, or half of the lifetime of the client's credentials has passed.
 func (st *settings) iceIsDue() bool {
 	n := st.client.node
-	if external := st.toldExternal.Load(); external != nil && external != n.catalogue.external.Load() {
+	if external := st.toldExternal.Load(); external != nil && external != n.catalogue.externalIssuers() {
 		return true
 	}
 	told := st.told.Load()

@@ -66,7 +66,7 @@ func (a *absence) begin(emptyCost int) {
 	}
 	a.active.Store(true)
 	a.fixed = emptyCost
-	a.consumers = len(a.q.consumers.members) * consumerOverhead
+	a.consumers = a.q.consumers.count() * consumerOverhead
 	a.moveFixed(1)
 	for _, d := range a.deliveries() {
 		a.add(&d.charge, d.Message)
@@ -78,7 +78,7 @@ func (a *absence) begin(emptyCost int) {
 // owner returns the subscriber's user, or else its client.
 func (a *absence) owner() string {
 	owner := a.q.billing.user()
-	for c := range a.q.consumers.members {
+	for c := range a.q.consumers.all() {
 		owner = cmp.Or(owner, c.options.Origin)
 	}
 	return owner
@@ -102,7 +102,7 @@ func (a *absence) end() {
 
 func (a *absence) deliveries() []*Delivery {
 	all := append(a.q.backlog.all(), a.q.delayed.sorted()...)
-	for c := range a.q.consumers.members {
+	for c := range a.q.consumers.all() {
 		all = c.held.appendTo(all)
 	}
 	return all

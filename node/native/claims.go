@@ -81,7 +81,7 @@ func (l *lostJobs) expire() {
 	l.byKey = nil
 }
 
-func (r *request) claimKey(number uint64) claimKey {
+func newClaimKey(r *request, number uint64) claimKey {
 	return claimKey{r.runtime, r.login.User().ID(), number}
 }
 
@@ -98,14 +98,14 @@ func (c *client) holds(to string, number uint64) bool {
 
 // acceptLate serves an accept for a delivery that no consumer of the client holds any more. A return ends the claim
 // too, or resumeJobs could give the client a job that it will never settle again.
-func (r *request) acceptLate(c *client) {
+func (l *lostJobs) acceptLate(r *request, c *client) {
 	if r.Do != "accept" && r.Do != "return" || r.Delivery == 0 || r.login == nil {
 		return
 	}
 	if c != nil && c.holds(r.To, r.Delivery) { // an ordinary result does not take the lock that all clients share
 		return
 	}
-	claim := r.service.lostJobs.take(r.claimKey(r.Delivery))
+	claim := l.take(newClaimKey(r, r.Delivery))
 	if r.Do == "accept" {
 		claim.Accept()
 	}
@@ -113,14 +113,14 @@ func (r *request) acceptLate(c *client) {
 
 // resumeJobs gives a new consumer the jobs that its client still runs, unless other consumers have them. A claim that
 // fails is kept, because the client may still finish first.
-func (r *request) resumeJobs(cons *consumer) {
+func (l *lostJobs) resumeJobs(r *request, cons *consumer) {
 	for _, number := range r.Running[:min(len(r.Running), maxWindow)] {
-		key := r.claimKey(number)
-		claim := r.service.lostJobs.take(key)
+		key := newClaimKey(r, number)
+		claim := l.take(key)
 		if d := claim.Resume(cons.source); d != nil {
 			cons.session.adopt(number, d)
 		} else if claim != (broker.Claim{}) {
-			r.service.lostJobs.add(key, claim)
+			l.add(key, claim)
 		}
 	}
 }
@@ -139,7 +139,7 @@ func (s *sessionSender) Withdraw(d *broker.Delivery) {
 	if len(s.unsent) == 0 {
 		s.isolation.stopTimer()
 	}
-	s.noteSettled()
+	s.isolation.noteSettled()
 	s.send()
 	s.grantLater()
 }

@@ -61,7 +61,7 @@ func (s *sessionSender) keep(running map[uint64]bool) bool {
 			delete(s.pending, j.number)
 		}
 	}
-	s.noteSettled()
+	s.isolation.noteSettled()
 	left := len(s.pending)
 	s.mu.Unlock()
 	for _, d := range rest {

@@ -37,16 +37,16 @@ func (r *request) consume() (answer message.DestinationAnswer, err error) {
 	}
 	answer = message.DestinationAnswer{At: cons.at, Epoch: cons.epoch, Lease: absenceGrace.Milliseconds()}
 	answer.KeepsJobs = cons.hasJobs()
-	answer.Clock = cons.clock()
+	answer.Clock = cons.expiry.clock()
 	answer.Patience = cons.patience().Milliseconds()
 	cons.followScope()
 	if cons.passive {
 		answer.Age = cons.lease.age().Milliseconds()
 	}
 	if cons.passive || r.Pull != nil {
-		answer.Revision = cons.revision()
+		answer.Revision = cons.losses.revision()
 	}
-	answer.Missed = cons.missed(answer.Revision, r.Confirms)
+	answer.Missed = cons.losses.missed(answer.Revision, r.Confirms)
 	return answer, nil
 }
 
@@ -91,8 +91,11 @@ func (r *request) startConsumer(
 		service: r.service, client: c, to: r.To, lane: lane, at: from.Destination.String(), epoch: newEpoch(),
 		window: min(cmp.Or(max(r.Credit, 0), defaultWindow), maxWindow), guard: guard,
 		address: to, passive: r.Passive, ofTopic: from.Routing == address.Multicast, lease: newLease(),
-		observes: r.Observe, survived: r.Epoch != 0, skipsExpired: r.SkipsExpired,
+		observes: r.Observe, survived: r.Epoch != 0,
 	}
+	cons.losses.cons = cons
+	cons.expiry.cons = cons
+	cons.expiry.enabled = r.SkipsExpired
 	cons.transit = transit{budget: r.service.Budget, ofTopic: cons.ofTopic, inLane: inLane}
 	if cons.release, err = r.login.Subscribe(c.subscriptions()); err != nil {
 		return nil, err
@@ -105,7 +108,7 @@ func (r *request) startConsumer(
 		if cons.shared || from.Host != "" {
 			options.Selector = selector
 		}
-		cons.marksLosses = r.Marks && r.Concurrency == 1 && cons.ofTopic && !cons.shared
+		cons.losses.marks = r.Marks && r.Concurrency == 1 && cons.ofTopic && !cons.shared
 		r.chooseSender(cons, from, &options)
 		cons.source, err = cons.queue.Consume(cons.sender(), options)
 	}
@@ -114,7 +117,7 @@ func (r *request) startConsumer(
 		return nil, err
 	}
 	if from.Temporary && from.Effect == destinations.Made {
-		cons.noteRecreated()
+		cons.losses.noteRecreated()
 	}
 	if cons.observes {
 		broker.SetAbsent(cons.queue, true)
@@ -128,7 +131,7 @@ func (r *request) startConsumer(
 	c.lanes.take(r.service.Budget)
 	c.consumers[r.To] = cons
 	if cons.hasJobs() {
-		r.resumeJobs(cons)
+		r.service.lostJobs.resumeJobs(r, cons)
 	}
 	cons.sender().grant()
 	if cons.feed != nil {

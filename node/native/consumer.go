@@ -39,12 +39,8 @@ type consumer struct {
 	// An observer's subscription is always a cache, like a parked one, so that it holds up nobody.
 	observes bool
 
-	marksLosses      bool          // the first delivery behind a loss says so
-	toldRevision     atomic.Uint64 // the latest that an answer had, or that the client was asked to fetch
-	unmarkedRevision atomic.Uint64 // for the next delivery
-
-	skipsExpired bool // see message.DestinationRequest
-	doubtful     doubtfulReceipts
+	losses lossReporter
+	expiry clientExpiry
 
 	givesBack   bool            // see patience
 	survived    bool            // the same run had a consumer here that the node has given up
@@ -93,7 +89,7 @@ func (cons *consumer) end() {
 	if !cons.hasJobs() {
 		cons.source.Suspend()
 		cons.sender().stop()
-		cons.doubtful.acceptAll()
+		cons.expiry.doubtful.acceptAll()
 		cons.source.Close()
 		return
 	}
@@ -123,9 +119,9 @@ func (cons *consumer) acknowledge(r *message.DestinationRequest) {
 	case r.Revision != 0 && losses != nil:
 		losses.Told(r.Revision)
 	case r.Through != 0 && cons.session != nil:
-		cons.session.giveBack(r)
+		cons.session.returns.giveBack(r)
 	case r.Expired:
-		cons.expire(r.Delivery)
+		cons.expiry.expire(r.Delivery)
 	default:
 		cons.company = noJobs // the client lives on
 		cons.sender().settle(r.Delivery, outcomeOf(r), r.Reason)

@@ -12,20 +12,27 @@ import (
 // A message can expire on its way, or while it is prefetched. Its client then skips it, and says so. The delivery
 // returns to its queue, which drops it as any other expired message.
 
+// A clientExpiry lets a consumer's client skip expired messages.
+type clientExpiry struct {
+	cons     *consumer
+	enabled  bool // see message.DestinationRequest.SkipsExpired
+	doubtful doubtfulReceipts
+}
+
 // expiryOf returns message.DestinationDelivery.Expires.
-func (cons *consumer) expiryOf(m *broker.Message) int64 {
-	if !cons.skipsExpired || m.Expires.IsZero() {
+func (e *clientExpiry) expiryOf(m *broker.Message) int64 {
+	if !e.enabled || m.Expires.IsZero() {
 		return 0
 	}
 	return wallclock.SteadyMilli(m.Expires)
 }
 
 // clock returns message.DestinationAnswer.Clock.
-func (cons *consumer) clock() int64 {
-	if !cons.skipsExpired {
+func (e *clientExpiry) clock() int64 {
+	if !e.enabled {
 		return 0
 	}
-	return wallclock.SteadyMilli(time.Now().Add(cons.roundTrip() / 2))
+	return wallclock.SteadyMilli(time.Now().Add(e.cons.roundTrip() / 2))
 }
 
 func (cons *consumer) roundTrip() time.Duration {
@@ -33,11 +40,11 @@ func (cons *consumer) roundTrip() time.Duration {
 }
 
 // expire ends a delivery that the client has skipped.
-func (cons *consumer) expire(n uint64) {
-	cons.sender().settleExpired(n)
-	if d := cons.doubtful.take(n); d != nil {
+func (e *clientExpiry) expire(n uint64) {
+	e.cons.sender().settleExpired(n)
+	if d := e.doubtful.take(n); d != nil {
 		d.Return(false)
-		cons.sender().grant()
+		e.cons.sender().grant()
 	}
 }
 
@@ -81,21 +88,21 @@ func (r *doubtfulReceipts) acceptAll() {
 }
 
 // mayBeSkipped reports whether a receipt leaves it open that the handler has had a delivery.
-func (cons *consumer) mayBeSkipped(d *broker.Delivery) bool {
-	return cons.skipsExpired && !d.Message.Expires.IsZero() && time.Now().After(d.Message.Expires)
+func (e *clientExpiry) mayBeSkipped(d *broker.Delivery) bool {
+	return e.enabled && !d.Message.Expires.IsZero() && time.Now().After(d.Message.Expires)
 }
 
 // acceptLater accepts doubtful deliveries after receiptLead, except those that the client says it has skipped.
-func (cons *consumer) acceptLater(numbers ...uint64) {
+func (e *clientExpiry) acceptLater(numbers ...uint64) {
 	time.AfterFunc(receiptLead, func() {
 		var handled []*broker.Delivery
 		for _, n := range numbers {
-			if d := cons.doubtful.take(n); d != nil {
+			if d := e.doubtful.take(n); d != nil {
 				handled = append(handled, d)
 			}
 		}
 		broker.AcceptAll(handled)
-		cons.noteProgress()
+		e.cons.losses.noteProgress()
 	})
 }
 
@@ -138,7 +145,7 @@ func (s *feedSender) takeHandled(number uint64) []*broker.Delivery {
 	count := s.pending.countThrough(number)
 	s.countFinished(count)
 	for _, d := range s.pending.all[:count] {
-		if !s.mayBeSkipped(d.Delivery) {
+		if !s.expiry.mayBeSkipped(d.Delivery) {
 			continue
 		}
 		if doubtful == nil {
@@ -146,10 +153,10 @@ func (s *feedSender) takeHandled(number uint64) []*broker.Delivery {
 		}
 		doubtful[d.Delivery] = true
 		numbers = append(numbers, d.number)
-		s.doubtful.add(d.number, d.Delivery)
+		s.expiry.doubtful.add(d.number, d.Delivery)
 	}
 	if len(numbers) > 0 {
-		s.acceptLater(numbers...)
+		s.expiry.acceptLater(numbers...)
 	}
 	return slices.DeleteFunc(s.pending.takeThrough(number), func(d *broker.Delivery) bool { return doubtful[d] })
 }

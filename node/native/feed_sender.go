@@ -70,7 +70,7 @@ func (s *feedSender) Deliver(d *broker.Delivery) {
 	s.all.mu.Lock()
 	defer s.all.mu.Unlock()
 	s.credit--
-	item := s.all.encode(encoding{d.Message, d.Again, s.lossBefore(d), s.expiryOf(d.Message)})
+	item := s.all.encode(encoding{d.Message, d.Again, s.losses.lossBefore(d), s.expiry.expiryOf(d.Message)})
 	if reason := sizeProblem(item.Size() + feedwire.MaxItemOverhead); reason != "" {
 		s.service.schedule(s.client.runtime, func() {
 			d.TooLarge(reason)
@@ -114,7 +114,7 @@ func (s *feedSender) grant() {
 	if more > 0 {
 		s.source.Grant(more)
 	}
-	s.noteProgress()
+	s.losses.noteProgress()
 }
 
 // advance records that the client has handled the deliveries up to a number. The lock is held.

@@ -23,18 +23,25 @@ func (cons *consumer) patience() time.Duration {
 	return 2 * (paceTime + 2*cons.roundTrip())
 }
 
+// prefetchReturns takes back the deliveries that a slow consumer has not begun. sessionSender.mu guards it.
+type prefetchReturns struct {
+	sender        *sessionSender
+	watchesUnsent bool
+}
+
 // giveBack returns all deliveries but the running ones. The client skips the numbers up to r.Through, including those
 // that are still on their way, so none overtakes a returned one.
-func (s *sessionSender) giveBack(r *message.DestinationRequest) {
+func (g *prefetchReturns) giveBack(r *message.DestinationRequest) {
+	s := g.sender
 	if !s.cons.givesBack || r.Epoch != s.cons.epoch {
 		return
 	}
 	running := setOf(r.Running)
-	s.takeBack(func() (taken []*broker.Delivery) {
+	g.takeBack(func() (taken []*broker.Delivery) {
 		if r.Through <= s.number { // the request is a repeat
 			return nil
 		}
-		taken = s.takeUnsent()
+		taken = g.takeUnsent()
 		for _, j := range s.sentJobs() {
 			if !running[j.number] {
 				taken = append(taken, j.Delivery)
@@ -43,25 +50,26 @@ func (s *sessionSender) giveBack(r *message.DestinationRequest) {
 			}
 		}
 		s.number = r.Through
-		s.noteSettled()
+		s.isolation.noteSettled()
 		return taken
 	})
 }
 
 // watchUnsent gives back the deliveries that wait too long at the node, because of their size or a suspect. The client
 // cannot know of them. mu is held.
-func (s *sessionSender) watchUnsent() {
-	if !s.cons.givesBack || s.watchesUnsent {
+func (g *prefetchReturns) watchUnsent() {
+	s := g.sender
+	if !s.cons.givesBack || g.watchesUnsent {
 		return
 	}
-	s.watchesUnsent = true
+	g.watchesUnsent = true
 	last := s.unsent[len(s.unsent)-1]
-	s.after(s.cons.patience(), func() {
-		s.takeBack(func() []*broker.Delivery {
-			s.watchesUnsent = false
+	g.after(s.cons.patience(), func() {
+		g.takeBack(func() []*broker.Delivery {
+			g.watchesUnsent = false
 			waited := len(s.unsent) > 0 && s.unsent[0] <= last
 			if waited && !s.cons.client.away.Load() { // an absent client's groups are free, and would lose their order
-				return s.takeUnsent()
+				return g.takeUnsent()
 			}
 			s.send()
 			return nil
@@ -70,7 +78,8 @@ func (s *sessionSender) watchUnsent() {
 }
 
 // takeUnsent needs mu.
-func (s *sessionSender) takeUnsent() (taken []*broker.Delivery) {
+func (g *prefetchReturns) takeUnsent() (taken []*broker.Delivery) {
+	s := g.sender
 	for _, n := range s.unsent {
 		taken = append(taken, s.pending[n])
 		delete(s.pending, n)
@@ -80,7 +89,8 @@ func (s *sessionSender) takeUnsent() (taken []*broker.Delivery) {
 }
 
 // takeBack returns the deliveries that choose removes, and shrinks the window. choose runs with mu held.
-func (s *sessionSender) takeBack(choose func() []*broker.Delivery) {
+func (g *prefetchReturns) takeBack(choose func() []*broker.Delivery) {
+	s := g.sender
 	s.cons.settling.Lock()
 	defer s.cons.settling.Unlock()
 	revoked := broker.Revoke(s.cons.source, math.MaxInt)
@@ -88,7 +98,7 @@ func (s *sessionSender) takeBack(choose func() []*broker.Delivery) {
 	s.credit -= revoked
 	taken := choose()
 	if len(taken) > 0 {
-		s.slowDown()
+		g.slowDown()
 	}
 	s.mu.Unlock()
 	broker.GiveBack(s.cons.source, taken)
@@ -96,20 +106,21 @@ func (s *sessionSender) takeBack(choose func() []*broker.Delivery) {
 }
 
 // slowDown needs mu.
-func (s *sessionSender) slowDown() {
-	p := s.cons.pace
+func (g *prefetchReturns) slowDown() {
+	p := g.sender.cons.pace
 	if !p.slow {
-		s.after(slowTime, s.reviewPace)
+		g.after(slowTime, g.reviewPace)
 	}
 	p.slowDown()
-	s.cons.window = p.window()
+	g.sender.cons.window = p.window()
 }
 
-func (s *sessionSender) reviewPace() {
+func (g *prefetchReturns) reviewPace() {
+	s := g.sender
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.pending) > 0 {
-		s.after(slowTime, s.reviewPace)
+		g.after(slowTime, g.reviewPace)
 		return
 	}
 	s.cons.pace.slow = false
@@ -118,8 +129,8 @@ func (s *sessionSender) reviewPace() {
 }
 
 // after runs a task in the client's task queue, unless the consumer has ended or is closing by then.
-func (s *sessionSender) after(delay time.Duration, task func()) {
-	cons := s.cons
+func (g *prefetchReturns) after(delay time.Duration, task func()) {
+	cons := g.sender.cons
 	time.AfterFunc(delay, func() {
 		cons.service.schedule(cons.client.runtime, func() {
 			if cons.client.consumers[cons.to] == cons && !cons.closing.Load() {

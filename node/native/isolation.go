@@ -17,26 +17,27 @@ const aliveCheck = time.Second
 
 // An isolation keeps a consumer's other deliveries away from a suspect. sessionSender.mu guards it.
 type isolation struct {
+	sender  *sessionSender
 	suspect uint64      // the number of the latest suspect that was sent, until it is settled
 	timer   *time.Timer // runs while a delivery waits
 	waived  int         // the wait has ended for suspicions up to this one
 }
 
 // suspicionOf ignores one loss if the client has shown that it survives losses, as a phone does in each tunnel.
-func (s *sessionSender) suspicionOf(d *broker.Delivery) int {
-	if d == nil || s.pull != nil || d.Suspicion() == 1 && s.cons.survived {
+func (i *isolation) suspicionOf(d *broker.Delivery) int {
+	if d == nil || i.sender.pull != nil || d.Suspicion() == 1 && i.sender.cons.survived {
 		return 0
 	}
 	return d.Suspicion()
 }
 
 // isolates reports whether the next unsent delivery must wait. mu is held.
-func (s *sessionSender) isolates(next *broker.Delivery) bool {
-	i := &s.isolation
+func (i *isolation) isolates(next *broker.Delivery) bool {
+	s := i.sender
 	if i.suspect == 0 && next.Suspicion() == 0 {
 		return false
 	}
-	suspicion := max(s.suspicionOf(next), s.suspicionOf(s.pending[i.suspect]))
+	suspicion := max(i.suspicionOf(next), i.suspicionOf(s.pending[i.suspect]))
 	if suspicion <= i.waived {
 		return false
 	}
@@ -50,7 +51,7 @@ func (s *sessionSender) isolates(next *broker.Delivery) bool {
 	}
 	if i.timer == nil {
 		i.timer = time.AfterFunc(firstIsolation<<(2*(suspicion-1)), func() {
-			s.waiveIfAlive(suspicion, s.cons.client.requests.Load())
+			i.waiveIfAlive(suspicion, s.cons.client.requests.Load())
 		})
 	}
 	return true
@@ -58,15 +59,15 @@ func (s *sessionSender) isolates(next *broker.Delivery) bool {
 
 // waiveIfAlive ends the wait once the client has made a further request. If it has crashed, more deliveries would only
 // hide the cause.
-func (s *sessionSender) waiveIfAlive(suspicion int, requests uint32) {
+func (i *isolation) waiveIfAlive(suspicion int, requests uint32) {
+	s := i.sender
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	i := &s.isolation
 	switch {
 	case i.timer == nil: // it was stopped
 	case s.cons.client.requests.Load() == requests:
 		i.timer.Stop()
-		i.timer = time.AfterFunc(aliveCheck, func() { s.waiveIfAlive(suspicion, requests) })
+		i.timer = time.AfterFunc(aliveCheck, func() { i.waiveIfAlive(suspicion, requests) })
 	default:
 		i.stopTimer()
 		i.waived = max(i.waived, suspicion)
@@ -75,8 +76,8 @@ func (s *sessionSender) waiveIfAlive(suspicion int, requests uint32) {
 }
 
 // noteSettled ends an isolation whose suspect has gone. mu is held.
-func (s *sessionSender) noteSettled() {
-	i := &s.isolation
+func (i *isolation) noteSettled() {
+	s := i.sender
 	if i.suspect == 0 && i.waived == 0 || s.pending[i.suspect] != nil {
 		return
 	}
@@ -131,10 +132,10 @@ func (cons *consumer) noteCompany() {
 	if cons.company != noJobs {
 		return
 	}
-	own := map[*consumer]company{cons: cons.session.company()}
+	own := map[*consumer]company{cons: cons.session.isolation.company()}
 	for _, other := range cons.client.consumers {
 		if other.hasJobs() {
-			own[other] = other.session.company()
+			own[other] = other.session.isolation.company()
 		}
 	}
 	var counts [otherSuspects + 1]int
@@ -154,11 +155,12 @@ func (cons *consumer) noteCompany() {
 }
 
 // company returns what this consumer is to the client's others.
-func (s *sessionSender) company() company {
+func (i *isolation) company() company {
+	s := i.sender
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.pending[s.isolation.suspect] != nil:
+	case s.pending[i.suspect] != nil:
 		return otherSuspects
 	case s.sentCount() > 0:
 		return otherJobs

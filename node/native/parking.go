@@ -57,8 +57,8 @@ func (s *Service) parkingTime() time.Duration {
 func (cons *consumer) ofTemporaryQueue() bool { return strings.HasPrefix(cons.at, "temp-queue:") }
 
 // noteRecreated records that the node had forgotten the consumer's temporary queue, with whatever was sent to it.
-func (cons *consumer) noteRecreated() {
-	if losses := broker.LossesOf(cons.source); losses != nil && cons.ofTemporaryQueue() {
+func (l *lossReporter) noteRecreated() {
+	if losses := broker.LossesOf(l.cons.source); losses != nil && l.cons.ofTemporaryQueue() {
 		losses.Revise()
 	}
 }

@@ -40,7 +40,7 @@ func (r *request) flow() (answer message.DestinationAnswer, err error) {
 		return answer, errors.New("flow needs the flow field, and a consumer that was started with pull")
 	}
 	cons.session.pull.apply(r.Flow)
-	return message.DestinationAnswer{Through: cons.session.pull.through, Revision: cons.revision()}, nil
+	return message.DestinationAnswer{Through: cons.session.pull.through, Revision: cons.losses.revision()}, nil
 }
 
 func (p *pull) apply(f *message.Flow) {

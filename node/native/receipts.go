@@ -41,9 +41,9 @@ func (s *sessionSender) acceptByReceipt(number uint64) {
 	if d == nil {
 		return
 	}
-	if s.cons.mayBeSkipped(d) {
-		s.cons.doubtful.add(number, d)
-		s.cons.acceptLater(number)
+	if s.cons.expiry.mayBeSkipped(d) {
+		s.cons.expiry.doubtful.add(number, d)
+		s.cons.expiry.acceptLater(number)
 	} else {
 		d.Accept()
 	}

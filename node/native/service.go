@@ -284,11 +284,11 @@ func (r *request) serve() {
 		r.release()
 		r.answer("", nil)
 	case "list":
-		r.finish(r.list())
+		r.finish(lister{r}.list())
 	case "peek", "purge", "requeue":
 		r.finishIf(r.service.admin != nil, r.administer)
 	case "subscriptions":
-		r.finishIf(r.service.subscriptions != nil, r.listSubscriptions)
+		r.finishIf(r.service.subscriptions != nil, lister{r}.listSubscriptions)
 	case "purgeSubscription", "deleteSubscription":
 		r.finishIf(r.service.subscriptions != nil, r.changeSubscription)
 	default:
@@ -363,7 +363,7 @@ func (r *request) own(c *client, d address.Destination) error {
 // release serves accept, return, close and leave. It is no error if the consumer is gone already.
 func (r *request) release() {
 	c := r.service.client(r.runtime)
-	r.acceptLate(c)
+	r.service.lostJobs.acceptLate(r, c)
 	if c == nil {
 		return
 	}

@@ -1,7 +1,6 @@
 package native
 
 import (
-	"maps"
 	"math"
 	"math/rand/v2"
 	"sync"
@@ -17,23 +16,26 @@ type sessionSender struct {
 	receipts receiptMode
 	pull     *pull // replaces window for another node's consumer
 
-	mu            sync.Mutex
-	number        uint64 // of the last delivery
-	pending       map[uint64]*broker.Delivery
-	unsent        []uint64    // the pending deliveries that have not been sent, in order
-	sent          workload    // the pending deliveries that have been sent
-	credit        int         // granted to the broker and not yet used; ignored with pull
-	granting      bool        // a call of grant waits in the client's task queue
-	stalled       *time.Timer // retries the unsent deliveries when there was no room for them
-	outage        outage
-	isolation     isolation
-	watchesUnsent bool
-	losses        map[uint64]uint64 // by pending delivery, the revision of a loss before it
+	mu        sync.Mutex
+	number    uint64 // of the last delivery
+	pending   map[uint64]*broker.Delivery
+	unsent    []uint64    // the pending deliveries that have not been sent, in order
+	sent      workload    // the pending deliveries that have been sent
+	credit    int         // granted to the broker and not yet used; ignored with pull
+	granting  bool        // a call of grant waits in the client's task queue
+	stalled   *time.Timer // retries the unsent deliveries when there was no room for them
+	outage    outage
+	isolation isolation
+	returns   prefetchReturns
+	marks     lossMarks
 }
 
 func newSessionSender(cons *consumer) *sessionSender {
 	// Numbering starts at random, so that a late acknowledgement for an earlier consumer matches nothing.
-	return &sessionSender{cons: cons, number: cons.epoch, pending: map[uint64]*broker.Delivery{}}
+	s := &sessionSender{cons: cons, number: cons.epoch, pending: map[uint64]*broker.Delivery{}}
+	s.isolation.sender = s
+	s.returns.sender = s
+	return s
 }
 
 // maxUnsettledBytes limits the unsettled bytes of a consumer, unless they are a single message, because a session's
@@ -61,7 +63,7 @@ func (s *sessionSender) grant() {
 	if more > 0 && s.pull == nil && !s.cons.closing.Load() {
 		s.cons.source.Grant(more)
 	}
-	s.cons.noteProgress()
+	s.cons.losses.noteProgress()
 }
 
 // grantLater schedules grant. It is for a caller that holds mu and therefore must not call the broker.
@@ -103,24 +105,11 @@ func (s *sessionSender) Deliver(d *broker.Delivery) {
 	}
 	s.number++
 	s.pending[s.number] = d
-	s.markLoss(d)
+	s.marks.add(s.number, s.cons.losses.lossBefore(d), s.pending)
 	s.unsent = append(s.unsent, s.number)
 	if len(s.unsent) == 1 { // otherwise the first is still waiting for room
 		s.send()
 	}
-}
-
-// markLoss notes a loss before the latest delivery. mu is held.
-func (s *sessionSender) markLoss(d *broker.Delivery) {
-	revision := s.cons.lossBefore(d)
-	if revision == 0 {
-		return
-	}
-	if s.losses == nil {
-		s.losses = map[uint64]uint64{}
-	}
-	maps.DeleteFunc(s.losses, func(number, _ uint64) bool { return s.pending[number] == nil })
-	s.losses[s.number] = revision
 }
 
 // skipTooLarge returns a delivery that is too large to the broker, and grants credit for another one.
@@ -145,15 +134,15 @@ func (s *sessionSender) send() {
 		d := s.pending[n]
 		full := s.sent.bytes > 0 && s.sent.bytes+len(d.Message.Body) > maxUnsettledBytes
 		if s.pull == nil && full && !s.sent.hasIdleHandler() {
-			s.watchUnsent()
+			s.returns.watchUnsent()
 			return
 		}
-		waits := s.isolates(d)
+		waits := s.isolation.isolates(d)
 		if waits {
-			s.watchUnsent()
+			s.returns.watchUnsent()
 			return
 		}
-		if s.suspicionOf(d) > 0 {
+		if s.isolation.suspicionOf(d) > 0 {
 			s.isolation.suspect = n
 		}
 		posted := s.transmit(transmission{number: n, follows: s.follows(d.Message)}, d)
@@ -208,7 +197,7 @@ func (s *sessionSender) take(n uint64) *broker.Delivery {
 	delete(s.pending, n)
 	s.sent.count(d.Message, -1)
 	s.cons.countFinished(1)
-	s.noteSettled()
+	s.isolation.noteSettled()
 	s.send()
 	return d
 }

@@ -34,7 +34,7 @@ func (s *Server) withAPI(running context.Context, next http.Handler) http.Handle
 	return &httpapi.Front{
 		Enabled: s.ServesAPI, Reads: s.config.Console != nil, Owner: owner, Origins: s.config.Origins, Next: next,
 		Auth: s.services.Auth, Budget: s.services.Budget,
-		HasLogins: s.hasLogins, CheckName: s.checkName, PageRefused: s.logRefusedPage,
+		HasLogins: pageGuard{s}.hasLogins, CheckName: pageGuard{s}.checkName, PageRefused: pageGuard{s}.logRefusedPage,
 	}
 }
 

@@ -50,9 +50,6 @@ func (s *Service) graceStart(since time.Time) time.Time {
 	return start
 }
 
-// delay is the lag.Source of graceStart.
-func (s *Service) delay(since time.Time) time.Duration { return s.graceStart(since).Sub(since) }
-
 func later(a, b time.Time) time.Time {
 	if a.After(b) {
 		return a

@@ -85,7 +85,8 @@ func (m *member) beginAbsence() {
 		return later(start, moved), m.graceLength() // the new socket may be on a longer link
 	}
 	after := func(delay time.Duration, f func()) func() bool { return s.after(delay, f).Stop }
-	grace := lag.Grace{Since: time.Now(), Length: m.graceLength(), Lag: s.delay, Link: link}
+	lateStart := func(since time.Time) time.Duration { return s.graceStart(since).Sub(since) }
+	grace := lag.Grace{Since: time.Now(), Length: m.graceLength(), Lag: lateStart, Link: link}
 	m.absence = grace.Await(after, func() { s.evict(m, roomwire.ReasonLost) })
 }
 

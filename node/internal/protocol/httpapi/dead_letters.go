@@ -44,7 +44,7 @@ func (s *Service) listDeadLetters(c *call) *response {
 	if !ok {
 		return badCursor()
 	}
-	found, refusal := s.findQueue(c)
+	found, refusal := queueInspector{s}.findQueue(c)
 	if refusal != nil {
 		return refusal
 	}

@@ -47,14 +47,14 @@ func (s *Service) inspectQueue(c *call) *response {
 	if refusal := admitListing(c); refusal != nil {
 		return refusal
 	}
-	found, refusal := s.findQueue(c)
+	found, refusal := queueInspector{s}.findQueue(c)
 	if refusal != nil {
 		return refusal
 	}
 	in := found.inspection
 	details := queueDetails{
 		listedQueue: describeQueue(found.row), Retrying: in.Retrying, Failed: in.Failed,
-		Holders: s.describeHolders(c, in.Holders[:min(len(in.Holders), maxHolders)]),
+		Holders: queueInspector{s}.describeHolders(c, in.Holders[:min(len(in.Holders), maxHolders)]),
 	}
 	if in.DeadLetter != (address.Destination{}) {
 		details.DeadLetterQueue = in.DeadLetter.String()
@@ -62,7 +62,10 @@ func (s *Service) inspectQueue(c *call) *response {
 	return jsonResponse(details)
 }
 
-func (s *Service) describeHolders(c *call, reports []broker.ConsumerReport) []holder {
+// A queueInspector looks into one queue or subscription for a caller.
+type queueInspector struct{ service *Service }
+
+func (q queueInspector) describeHolders(c *call, reports []broker.ConsumerReport) []holder {
 	holders := make([]holder, len(reports))
 	visible := map[string][]*holder{} // by connection
 	for i, r := range reports {
@@ -72,7 +75,7 @@ func (s *Service) describeHolders(c *call, reports []broker.ConsumerReport) []ho
 			Internal: id == "" && !r.Suspended, Offline: r.Suspended,
 			Held: r.Held, HeldBytes: r.HeldBytes, OldestMs: r.Oldest.Milliseconds(),
 		}
-		if id != "" && s.manages(c.caller.login.User(), user) {
+		if id != "" && q.service.manages(c.caller.login.User(), user) {
 			h.Connection = id
 			h.User = user
 			visible[id] = append(visible[id], h)
@@ -81,7 +84,7 @@ func (s *Service) describeHolders(c *call, reports []broker.ConsumerReport) []ho
 	if len(visible) == 0 {
 		return holders
 	}
-	for _, client := range s.options.Connections.Clients() {
+	for _, client := range q.service.options.Connections.Clients() {
 		for _, h := range visible[client.ID] {
 			if client.User == h.User { // a runtime can have returned as another user
 				h.Client = client.Client
@@ -94,11 +97,11 @@ func (s *Service) describeHolders(c *call, reports []broker.ConsumerReport) []ho
 }
 
 // findQueue returns the queue or subscription in the call's path, if the caller may browse it.
-func (s *Service) findQueue(c *call) (found foundQueue, refusal *response) {
+func (q queueInspector) findQueue(c *call) (found foundQueue, refusal *response) {
 	if strings.HasPrefix(c.name, "subscription:///") {
-		return s.findSubscription(c)
+		return q.findSubscription(c)
 	}
-	viewer := s.viewer(c)
+	viewer := q.service.viewer(c)
 	read, err := viewer.Resolver.Read(destinations.Native, c.name)
 	at := read.Destination
 	at.Routing = cmp.Or(at.Routing, address.Anycast)
@@ -123,8 +126,8 @@ func (s *Service) findQueue(c *call) (found foundQueue, refusal *response) {
 }
 
 // findSubscription answers as if a subscription did not exist when the caller may browse none of its topics.
-func (s *Service) findSubscription(c *call) (found foundQueue, refusal *response) {
-	viewer := s.viewer(c)
+func (q queueInspector) findSubscription(c *call) (found foundQueue, refusal *response) {
+	viewer := q.service.viewer(c)
 	id, row, visible := viewer.FindSubscription(c.name)
 	if visible {
 		found.name = broker.QueueName{Subscription: id}

@@ -121,7 +121,7 @@ func TestAQueueNamesItsConsumersAndDeadLetters(t *testing.T) {
 	s.call("GET queues?contains=FAIL", "").is(200, `"deadLetters":true`, `"total":1`)
 	s.call("GET queues?sort=growing&limit=1", "").is(200, "queue:///failed")
 	s.call("GET dead-letters/stomp?after=AA", "").is(400)
-	for _, name := range []string{"a.*", "topic:///mqtt", "temp-queue:///a", "queue://"} {
+	for _, name := range []string{"a.*", "topic:///mqtt", "temp-queue:///a", "queue:%2F%2F"} {
 		s.call("GET queues/"+name, "").is(400)
 	}
 	s.call("GET queues/subscription:///none", "").is(404)
