@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -196,7 +197,8 @@ func TestUsersOfACluster(t *testing.T) {
 	away, other := (owner+1)%3, (owner+2)%3
 	admin := sites[other].admin()
 	online := func(want string) {
-		eventually(t, want, func() bool { return admin.call("GET users", "").body == `{"users":[`+want+"]}\n" })
+		body := fmt.Sprintf(`{"total":%d,"users":[%s]}`+"\n", strings.Count(want, "{"), want)
+		eventually(t, want, func() bool { return admin.call("GET users", "").body == body })
 	}
 	online(`{"user":"ann","connections":3}`)
 	nodes := map[string]bool{}
