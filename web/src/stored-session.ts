@@ -7,7 +7,7 @@ import type { Event } from "./base/lines.ts";
 import { badOption, defaultDeadline } from "./base/options.ts";
 import type { Hibernation } from "./base/resource.ts";
 import type { Loop } from "./core/loop.ts";
-import { Machine } from "./core/machine.ts";
+import { hasAllParts, Machine } from "./core/machine.ts";
 import type { Door } from "./core/module.ts";
 import type { Outbox, Posted } from "./core/outbox.ts";
 import type { Runtime } from "./runtime.ts";
@@ -29,6 +29,8 @@ const farewell = '"to":"mn:/session"}';
 /** Lets an idle core continue its run from the snapshot stored at `wall`, unnoticed by its peers. */
 export interface ResumePoint {
   wall: number;
+  /** Of the stored record, since several can have one `wall`. Undefined up to format 2. */
+  serial?: number | undefined;
   stub: number;
   wake: number;
 }
@@ -69,8 +71,8 @@ export class StoredSession implements SavedSession {
   readonly #committer: Committer;
   readonly #started = deferred();
   #taken: number[] = [];
+  #previousSerial: number | undefined;
   #outbox!: Outbox;
-  #hasLocal = false;
   #open = false;
 
   constructor(store: Store, hooks: SessionHooks = {}) {
@@ -82,13 +84,25 @@ export class StoredSession implements SavedSession {
       flush: () => this.client.loop.flush(),
       writeState: () => this.#writeState(),
       // Finishing a message from the runtime to itself also changes the outbox.
-      writeTaken: (deliveries) => !this.#hasLocal && this.#tryWrite(() => this.#records.writeTaken(deliveries)),
+      writeTaken: (deliveries) =>
+        this.#records.messages.local.size === 0 && this.#tryWrite(() => this.#records.writeTaken(deliveries)),
     });
   }
 
   /** The core continues the previous run, on that run's socket. */
   get continues(): boolean {
-    return !!this.previous && this.#hooks.resume?.wall === this.previous.wall;
+    const { resume } = this.#hooks;
+    return !!this.previous && resume?.wall === this.previous.wall && resume.serial === this.#previousSerial;
+  }
+
+  /** Identifies the latest stored record. */
+  get serial(): number | undefined {
+    return this.#records.series.serial;
+  }
+
+  /** Whether the stored state has unsettled messages. */
+  get hasStoredMessages(): boolean {
+    return this.#records.messages.unsettled.size > 0;
   }
 
   /** Resolves once the core runs, so that every message is stored in the task that sends it. */
@@ -121,7 +135,7 @@ export class StoredSession implements SavedSession {
   /** The unsettled messages, each with the wall-clock time of its deadline. */
   pending(): [Posted, number][] {
     const unsettled = [...this.#outbox.state().posted].filter(([, posted]) => !posted.settled);
-    return unsettled.map(([msg, posted]) => [posted, this.#records.expiry(msg)]);
+    return unsettled.map(([msg, posted]) => [posted, this.#records.messages.expiry(msg)]);
   }
 
   name(runtime: string): void {
@@ -198,6 +212,7 @@ export class StoredSession implements SavedSession {
     const state = this.#records.read(this.restored);
     if (!state) return;
     this.previous = state;
+    this.#previousSerial = this.serial;
     this.#taken = this.#records.readTaken();
     this.wall = Math.max(Date.now(), state.wall + minRunDistance);
     this.former = { ...state, now: state.now + Math.max(0, Date.now() - state.wall), early: [] };
@@ -207,7 +222,7 @@ export class StoredSession implements SavedSession {
   #intercept(event: Event): boolean {
     this.#hooks.active?.(event);
     if (event.verb === "message-posted") {
-      this.#records.setExpiry(event.msg, Date.now() + (event.deadline ?? defaultDeadline));
+      this.#records.messages.setExpiry(event.msg, Date.now() + (event.deadline ?? defaultDeadline));
     } else if (event.verb === "closing") {
       this.client.loop.hurry();
       this.save();
@@ -221,17 +236,22 @@ export class StoredSession implements SavedSession {
 
   #writeState(): boolean {
     const { loop, options } = this.client;
+    const wantsAll = this.#records.series.wantsAll || !!this.keys?.wantsAll;
+    const take = (machine: Machine): Bytes => machine.changes(wantsAll);
     // With events queued, the outbox is ahead of the core.
-    const core = loop.waiting.length === 0 && !this.#hooks.held?.() && loop.checkpoint();
+    const core = loop.waiting.length === 0 && !this.#hooks.held?.() && loop.checkpoint(take);
     if (!core) return false;
     const { url, domain, confirmed } = options.home;
-    const outbox = this.#outbox.state();
+    const outbox = this.#outbox;
     this.wall = Date.now();
-    this.#hasLocal = !this.#store.begin && [...outbox.posted.values()].some(({ path }) => path === "local");
-    const keys = this.keys?.save();
-    const state = { ...core, ...outbox, runtime: url, domain: confirmed ? domain : undefined, wall: this.wall, keys };
+    const state = { ...core, ...outbox.state(), runtime: url, domain: confirmed ? domain : undefined, wall: this.wall };
     return this.#tryWrite(() => {
-      this.#records.write({ ...state, resources: this.hibernation?.save() });
+      const platform = hasAllParts(core.snapshot)
+        ? { keys: this.keys?.save(), resources: this.hibernation?.save() }
+        : { keyChanges: this.keys?.changes(), resourceEdits: this.hibernation?.saveEdits() };
+      this.#records.write({ ...state, ...platform, changedMessages: outbox.changed ?? [] });
+      outbox.changed = new Set();
+      this.keys?.markStored();
       this.#hooks.stored?.();
     });
   }

@@ -1,5 +1,7 @@
 // What the layers and a hibernating runtime know of each other. This file has only types.
 
+import type { Edit } from "./edits.ts";
+
 export type ResourceKind = "consumer" | "temporary queue" | "room" | "log" | "log follower";
 
 /** Something that a layer holds at the node. */
@@ -35,6 +37,8 @@ export interface Hibernation {
   setUp<State, T>(kind: ResourceKind, name: string, create: (slot: Slot<State>) => Promise<T>): Promise<T>;
   /** Keeps a message whose listener `onStart` may yet add. False if it can be delivered now. */
   hold(address: string, deliver: () => void): boolean;
-  /** JSON for the stored state. */
+  /** JSON for a whole stored state. */
   save(): unknown;
+  /** Replaces `save` for a commit of changes: what is different from the last result of either. */
+  saveEdits(): Edit[];
 }

@@ -1,4 +1,3 @@
-import { hasPendingMessages } from "../storage/session-records.ts";
 import type { Listening } from "./listening.ts";
 import type { AlarmStorage } from "./platform.ts";
 import type { SqlStore } from "./sql-store.ts";
@@ -35,6 +34,7 @@ export class Alarms implements AlarmStorage {
   readonly #platform: AlarmStorage;
   readonly #store: SqlStore;
   readonly #listening: Listening;
+  readonly #hasMessages: () => boolean;
   readonly #adoption: Promise<void> | undefined;
   #runtime: number | undefined;
   // The platform's alarm, if there is one, was set before the class extended HyrouteObject.
@@ -42,7 +42,9 @@ export class Alarms implements AlarmStorage {
   // The stored retry count while the application's handler runs. Setting the alarm again changes the stored one.
   #running: number | undefined;
 
-  constructor(platform: AlarmStorage, store: SqlStore, listening: Listening) {
+  /** `hasMessages` tells whether the stored state has unsettled messages. */
+  constructor(platform: AlarmStorage, store: SqlStore, listening: Listening, hasMessages: () => boolean) {
+    this.#hasMessages = hasMessages;
     this.#platform = platform;
     this.#store = store;
     this.#listening = listening;
@@ -90,7 +92,7 @@ export class Alarms implements AlarmStorage {
   async fire(fired: number, resume: () => Promise<void>, handler: (info: AlarmInfo) => unknown): Promise<void> {
     this.#adopt(fired);
     const now = Math.max(Date.now(), fired);
-    const pending = hasPendingMessages(this.#store);
+    const pending = this.#hasMessages();
     const { application = Infinity, retryCount = 0, scheduledTime = application } = this.#stored;
     // The next alarm is set first, which covers a failure or an eviction from here on.
     if ((this.#runtime ?? now) <= now) this.#runtime = pending ? now + recoveryDelay : undefined;
@@ -135,7 +137,7 @@ export class Alarms implements AlarmStorage {
   }
 
   #next(): number {
-    const runtime = this.#runtime ?? (hasPendingMessages(this.#store) ? Date.now() + recoveryDelay : Infinity);
+    const runtime = this.#runtime ?? (this.#hasMessages() ? Date.now() + recoveryDelay : Infinity);
     return Math.min(this.#stored.application ?? Infinity, runtime, this.#listening.checkAt);
   }
 

@@ -118,7 +118,7 @@ export class IdleMonitor {
   };
 
   #suspend(): void {
-    const { client, wall } = this.#session;
+    const { client, wall, serial } = this.#session;
     const { loop, bridge, endpoints, options } = client;
     this.#timer = undefined;
     this.#suspendedWake = loop.suspendTimer();
@@ -126,7 +126,7 @@ export class IdleMonitor {
     const empty = bridge.empty && endpoints.list().every((inbox) => inbox.queue.size === 0);
     const [stub, otherDomain] = this.#stubs;
     if (empty && stub && !otherDomain && options.first.stub.acceptance === true) {
-      this.#link.suspend({ wall, stub, wake: this.#suspendedWake });
+      this.#link.suspend({ wall, serial, stub, wake: this.#suspendedWake });
     }
   }
 }

@@ -3,6 +3,7 @@ import type { Message } from "../base/message.ts";
 import { badOption } from "../base/options.ts";
 import type { ConnectOptions } from "../connect.ts";
 import type { Runtime } from "../runtime.ts";
+import { hasPendingMessages } from "../storage/session-records.ts";
 import { storeError } from "../storage/store.ts";
 import { StoredSession } from "../stored-session.ts";
 import { Alarms } from "./alarms.ts";
@@ -67,7 +68,9 @@ export class ObjectRuntime {
       },
       rescheduled: () => void this.alarms.update(),
     });
-    this.alarms = new Alarms(platform, this.store, this.listening);
+    const hasMessages = (): boolean =>
+      this.#running ? this.#session!.hasStoredMessages : hasPendingMessages(this.store);
+    this.alarms = new Alarms(platform, this.store, this.listening, hasMessages);
     this.rendezvous = new Rendezvous(env, this.store, ctx.id.name);
     this.link = new NodeLink(ctx, this.store, { requestDial, lost: () => this.listening.socketEnded() });
   }

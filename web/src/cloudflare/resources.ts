@@ -1,5 +1,6 @@
 import { startTimer } from "../base/async.ts";
 import { fromUtf8, utf8 } from "../base/bytes.ts";
+import { applyEdits, type Edit, findEdits } from "../base/edits.ts";
 import type { Hibernation, Resource, ResourceKind, Slot } from "../base/resource.ts";
 import { awaitsNode } from "../layers/hibernation.ts";
 import type { StoredSession } from "../stored-session.ts";
@@ -50,7 +51,8 @@ export class Resources implements Hibernation {
   #starting = true;
   #settingUp = 0;
   #idle = false;
-  #written: string | undefined;
+  // What the store holds.
+  #written: unknown;
   #frozen: { state: StoredResources | undefined } | undefined;
 
   /** `socketEndedAt` is when the platform last reported that, or 0. */
@@ -126,9 +128,15 @@ export class Resources implements Hibernation {
   }
 
   save(): StoredResources | undefined {
-    const state = this.#frozen ? this.#frozen.state : this.#state();
-    this.#written = JSON.stringify(state);
+    const state = this.#current();
+    this.#written = state && copyJson(state);
     return state;
+  }
+
+  saveEdits(): Edit[] {
+    const edits = findEdits(this.#written, this.#current());
+    this.#written = applyEdits(this.#written, copyJson(edits));
+    return edits;
   }
 
   wall(): number {
@@ -138,7 +146,7 @@ export class Resources implements Hibernation {
   /** Stores the state for hibernation. That costs a row only if something has changed since the last commit. */
   saveIdle(): void {
     this.#idle = true;
-    this.#session().save(JSON.stringify(this.#state()) !== this.#written);
+    this.#session().save(findEdits(this.#written, this.#state()).length > 0);
     this.#idle = false;
   }
 
@@ -172,6 +180,10 @@ export class Resources implements Hibernation {
     return [...this.#entries];
   }
 
+  #current(): StoredResources | undefined {
+    return this.#frozen ? this.#frozen.state : this.#state();
+  }
+
   #state(): StoredResources | undefined {
     const list = [...this.#open().map((entry) => toStored(entry, this.#idle)), ...this.#unsettled()];
     return list.length > 0 ? { format, run: this.run, list } : undefined;
@@ -203,7 +215,12 @@ function toStored({ kind, name, resource }: Entry, idle: boolean): Stored {
   const { to, value } = resource.ending?.() ?? {};
   const content = value instanceof Uint8Array ? { notice: fromUtf8(value) } : { request: value };
   const ending = to ? { to, ...content } : undefined;
-  return { kind, name, address: resource.address, state: resource.save?.(idle), ending };
+  // The address comes first, because findEdits recognises an entry by it.
+  return { address: resource.address, kind, name, state: resource.save?.(idle), ending };
+}
+
+function copyJson<T>(value: T): T {
+  return JSON.parse(JSON.stringify(value));
 }
 
 function pause(delay: number): Promise<void> {

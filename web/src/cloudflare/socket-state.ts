@@ -34,7 +34,7 @@ export class SocketState {
     this.#saved = JSON.stringify(this.#state);
   }
 
-  /** The handles of peers that left are part of every snapshot, and only a new socket frees them. */
+  /** The handles of peers that left are part of the stored state, and only a new socket frees them. */
   get needsRenewal(): boolean {
     return this.#state.departures >= maxDepartures;
   }

@@ -161,11 +161,11 @@ export class Loop {
     return this.#machine !== undefined && !this.#paused && !this.#resting && !this.#stopped && !this.#half && !this.#queue.empty;
   }
 
-  /** The core's state; undefined if there is none to be had now. */
-  checkpoint(): { snapshot: Bytes; now: number } | undefined {
+  /** The core's state, or what `take` makes of it; undefined if there is none to be had now. */
+  checkpoint(take = (machine: Machine): Bytes => machine.snapshot()): { snapshot: Bytes; now: number } | undefined {
     if (!this.#machine || this.#paused || this.#stopped || this.#half) return undefined;
     try {
-      return { snapshot: this.#machine.snapshot(), now: this.#time() };
+      return { snapshot: take(this.#machine), now: this.#time() };
     } catch (error) {
       this.#fault(this.#machine, undefined, error as Error);
       return undefined;

@@ -7,6 +7,11 @@ const minJournal = 1024 * 1024;
 const nothing = () => undefined;
 const idle = new Proxy({} as Performer, { get: () => nothing });
 
+/** Whether a record of the core stands for its whole state, without earlier ones. */
+export function hasAllParts(record: Bytes): boolean {
+  return record[1] === 1;
+}
+
 /**
  * The machine, and what it takes to make it anew after a trap: the line that it was made from or its last snapshot, and the frames since.
  * The machine is deterministic, so playing them again gives the same machine; the frame that broke it is not among them.
@@ -41,13 +46,15 @@ export class Machine {
 
   /** Its whole state, which also replaces the journal. Throws Trap. */
   snapshot(): Bytes {
-    this.#base = this.#door.snapshot();
-    this.#definedAtBase = this.#defined;
-    this.#ends = [];
-    this.#size = 0;
-    this.#limit = Math.max(minJournal, 4 * this.#base.length);
-    if (this.#journal.length > 4 * this.#limit) this.#journal = new Uint8Array(this.#limit);
-    return this.#base;
+    this.#rebase(this.#door.snapshot());
+    return this.#base as Bytes;
+  }
+
+  /** A record of what has changed since the last one. The first of a new or revived machine has all parts. Throws Trap. */
+  changes(all: boolean): Bytes {
+    const record = this.#door.changes(all);
+    if (hasAllParts(record)) this.#rebase(record);
+    return record;
   }
 
   /** Steps it. Returns its packed effects, good until the next call. Throws Refused, which changed nothing, or Trap, after which only revive helps. */
@@ -85,6 +92,15 @@ export class Machine {
     }
     this.#lacksHandles = this.#ends.length === 0;
     this.#door = door;
+  }
+
+  #rebase(state: Bytes): void {
+    this.#base = state;
+    this.#definedAtBase = this.#defined;
+    this.#ends = [];
+    this.#size = 0;
+    this.#limit = Math.max(minJournal, 4 * state.length);
+    if (this.#journal.length > 4 * this.#limit) this.#journal = new Uint8Array(this.#limit);
   }
 
   #keep(frame: Bytes): void {

@@ -147,6 +147,7 @@ interface Exports {
   step(length: number): number;
   step_packed(length: number): number;
   snapshot(): number;
+  changes(all: number): number;
   restore(length: number): number;
 }
 
@@ -201,6 +202,11 @@ export class Door {
   /** The machine's whole state. */
   snapshot(): Bytes {
     return this.#guard(() => this.#output(this.#exports.snapshot()).slice());
+  }
+
+  /** A record of the parts of its state that have changed since the last record, or of all. */
+  changes(all: boolean): Bytes {
+    return this.#guard(() => this.#output(this.#exports.changes(Number(all))).slice());
   }
 
   #text(call: () => number): string {

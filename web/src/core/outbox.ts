@@ -25,16 +25,19 @@ export interface Posted {
   from: string;
   to: string;
   readonly id: number | undefined; // of a request
-  content: Bytes | undefined; // until it is released: its memory, of which it has
+  readonly content: Bytes | undefined; // until it is released: its memory, of which it has
   at: number;
   size: number;
-  path: Path | undefined;
+  readonly path: Path | undefined;
   fault: HyrouteError | undefined;
-  settled: boolean;
+  readonly settled: boolean;
   resolve: (value: never) => void;
   reject: (error: HyrouteError) => void;
   forget: (() => void) | undefined; // the abort signal
 }
+
+/** The fields of a message that change while it is stored. Only `Outbox.#edit` makes them writable. */
+type Progress = { -readonly [Field in "content" | "path" | "settled"]: Posted[Field] };
 
 /** The part of a saved session that is the outbox's. */
 export interface OutboxState {
@@ -47,6 +50,8 @@ export interface OutboxState {
 export class Outbox {
   /** The core has the messages, and enforces their deadlines and limits. */
   running = false;
+  /** If set, collects the numbers of the messages that were added, changed or removed. */
+  changed: Set<number> | undefined;
   readonly #loop: Loop;
   readonly #home: Home;
   readonly #nodeOf: (address: string) => Acceptance;
@@ -93,10 +98,12 @@ export class Outbox {
   /** Copies a message's content and passes the message to the core. */
   post(posted: Posted, head: number[], body: Uint8Array): void {
     posted.size = head.length + body.length;
-    [posted.content, posted.at] = this.#memory.take(posted.size);
-    posted.content.set(head, posted.at);
-    posted.content.set(body, posted.at + head.length);
+    const [content, at] = this.#memory.take(posted.size);
+    content.set(head, at);
+    content.set(body, at + head.length);
+    posted.at = at;
     this.#index(this.#next++, posted);
+    this.#edit(posted).content = content;
     this.#announce(posted);
   }
 
@@ -124,7 +131,7 @@ export class Outbox {
         else if (posted.content !== memory || from !== end) break;
         memory = posted.content!;
         end += parts[i + 2]!;
-        posted.path = path;
+        if (posted.path !== path) this.#edit(posted).path = path;
         const sent = end - posted.at;
         if (!posted.call?.left || sent <= posted.call.sent) continue;
         posted.call.sent = sent;
@@ -138,7 +145,7 @@ export class Outbox {
   /** The content of a posted message, which goes to a listener here; empty if there is none. */
   local(msg: number): Bytes[] {
     const posted = this.#posted.get(msg);
-    if (posted) posted.path = "local";
+    if (posted) this.#edit(posted).path = "local";
     const bytes = this.#content(posted);
     return bytes ? [bytes] : [];
   }
@@ -163,7 +170,7 @@ export class Outbox {
       posted.fault = rejection("too-big", posted.to, false);
       return undefined;
     }
-    posted.path = "relay";
+    this.#edit(posted).path = "relay";
     const body = code === undefined ? { value } : { code, value };
     return { id: id ?? this.#nextId++, type: type || "event", from: posted.from, to: posted.to, body };
   }
@@ -263,6 +270,11 @@ export class Outbox {
     this.#early.clear();
   }
 
+  #edit(posted: Posted): Progress {
+    if (posted.msg) this.changed?.add(posted.msg);
+    return posted;
+  }
+
   #index(msg: number, posted: Posted): void {
     posted.msg = msg;
     this.#posted.set(msg, posted);
@@ -290,7 +302,7 @@ export class Outbox {
 
   #drop(posted: Posted): void {
     if (posted.content) this.#memory.release(posted.content);
-    posted.content = undefined;
+    this.#edit(posted).content = undefined;
   }
 
   #outcome(posted: Posted, outcome: Sent["outcome"]): void {
@@ -313,7 +325,7 @@ export class Outbox {
   }
 
   #done(posted: Posted): void {
-    posted.settled = true;
+    this.#edit(posted).settled = true;
     posted.forget?.();
     posted.call?.cancelTimer?.();
     if (posted.id !== undefined) this.#requests.delete(posted.id);

@@ -14,7 +14,7 @@ const maxTaken = 256;
 export interface Committed {
   /** Lets the core process all queued events. */
   flush(): void;
-  /** Stores the whole state. False if that is not possible now. */
+  /** Stores the state. False if that is not possible now. */
   writeState(): boolean;
   /** Stores only that these deliveries of the stored state are finished. False if that is not enough. */
   writeTaken(deliveries: number[]): boolean;

@@ -1,21 +1,14 @@
-// The records of a store (docs/internals/stored-formats.md). They hold snapshots, which a later core migrates.
-// A journal of inputs would need the core that wrote it, and a deploy replaces that without notice.
-import { type Bytes, concat, fromUtf8, utf8 } from "../base/bytes.ts";
-import type { Path } from "../base/lines.ts";
-import type { Posted } from "../core/outbox.ts";
-import type { KeyRecord } from "./saved-keys.ts";
-import { type Former, type Restored, restorePosted } from "./saved-session.ts";
+// The records of a store (docs/internals/stored-formats.md). They hold parts of snapshots, which a later core joins and
+// migrates. A journal of inputs would need the core that wrote it, and a deploy replaces that without notice.
+import { concat } from "../base/bytes.ts";
+import { applyEdits, type Edit } from "../base/edits.ts";
+import { hasAllParts } from "../core/machine.ts";
+import { decodeRecord, encodeRecord } from "./record.ts";
+import { RecordSeries, type Writes } from "./record-series.ts";
+import { holdsKeyOf, joinKeys, type KeyChanges, type KeyRecord } from "./saved-keys.ts";
+import type { Former, Restored } from "./saved-session.ts";
 import type { Store } from "./store.ts";
-
-// Format 2 adds messages inside the state record. A state without any is written as format 1.
-const latestFormat = 2;
-// Small messages share a record, because platforms charge by the row. It stays until the last of them is gone.
-const batchBytes = 64 * 1024;
-// The batch inside the state record. Messages are numbered from 1, so no other has this name.
-const inline = 0;
-const entryBytes = 256;
-const settledFlag = 1;
-const contentFlag = 2;
+import { hasUnsettled, type MessagesHeader, StoredMessages } from "./stored-messages.ts";
 
 /** A runtime between two steps of its core. */
 export interface SessionState extends Omit<Former, "early"> {
@@ -29,19 +22,24 @@ export interface SessionState extends Omit<Former, "early"> {
   readonly resources?: unknown;
 }
 
-type StateHeader = Omit<SessionState, "snapshot" | "posted"> & {
-  format: number;
-  /** The size of the batch between this header and the snapshot. */
-  inline?: number;
-  messages: [msg: number, batch: number, flags: number, path: Path | null][];
-};
-type BatchEntry = [msg: number, from: string, to: string, id: number | null, size: number, expires: number];
+/** One write. Its `snapshot` is a record of the core. Unless that has all parts, the changes replace the whole fields. */
+export interface Commit extends SessionState {
+  readonly changedMessages: Iterable<number>;
+  readonly keyChanges?: KeyChanges | undefined;
+  readonly resourceEdits?: Edit[] | undefined;
+}
+
+interface PrekeyName {
+  signed: string;
+  created: number;
+}
+
+type Header = Omit<Commit, "snapshot" | "posted" | "changedMessages"> & MessagesHeader;
 
 /** Whether the stored state has unsettled messages. An unreadable one may have. */
 export function hasPendingMessages(store: Store): boolean {
-  const record = store.get("state");
   try {
-    return !!record && split<StateHeader>("state", record)[0].messages.some(([, , flags]) => !(flags & settledFlag));
+    return hasUnsettled(new RecordSeries<Header>(store).read());
   } catch {
     return true;
   }
@@ -49,13 +47,17 @@ export function hasPendingMessages(store: Store): boolean {
 
 /** Reads and writes the state of one runtime. */
 export class SessionRecords {
+  readonly series: RecordSeries<Header>;
+  readonly messages: StoredMessages;
   readonly #store: Store;
-  readonly #messages = new Map<number, { expires: number; batch?: number }>();
-  #batches = new Set<number>();
+  // Those of the stored state.
+  #prekeys: PrekeyName[] = [];
   #hasTaken = false;
 
   constructor(store: Store) {
     this.#store = store;
+    this.series = new RecordSeries(store);
+    this.messages = new StoredMessages(store);
   }
 
   /** The stored secret key. An empty store gets a new one. */
@@ -69,64 +71,31 @@ export class SessionRecords {
     return seed;
   }
 
-  /** Notes the wall-clock deadline of a new message. */
-  setExpiry(msg: number, expires: number): void {
-    this.#messages.set(msg, { expires });
-  }
-
-  expiry(msg: number): number {
-    return this.#messages.get(msg)?.expires ?? 0;
-  }
-
   /** Adds the unsettled messages to `restored`. */
   read(restored: Restored[]): SessionState | undefined {
-    const record = this.#store.get("state");
-    if (!record) return undefined;
-    const [header, body] = split<StateHeader>("state", record);
-    if (header.format !== 1 && header.format !== latestFormat) {
-      throw new Error(
-        `it has format ${header.format}, and this version reads 1 to ${latestFormat}; use the version that wrote it`,
-      );
-    }
-    const snapshot = body.subarray(header.inline ?? 0);
-    this.#batches = new Set(header.messages.map(([, batch]) => batch).filter((batch) => batch !== inline));
-    const stored = new Map([
-      ...(header.inline ? decodeBatch("state", body.subarray(0, header.inline)) : []),
-      ...[...this.#batches].flatMap((batch) => decodeBatch(`messages/${batch}`, this.#store.get(`messages/${batch}`))),
-    ]);
-    const posted = new Map<number, Posted>();
-    for (const [msg, batch, flags, path] of header.messages) {
-      const [[, from, to, id, , expires], content] = stored.get(msg) ?? damaged(`messages/${batch}`);
-      const saved = { from, to, id: id ?? undefined, path: path ?? undefined, settled: !!(flags & settledFlag) };
-      posted.set(msg, restorePosted(saved, flags & contentFlag ? content : undefined, restored));
-      this.#messages.set(msg, batch === inline ? { expires } : { expires, batch });
-    }
-    return { ...header, snapshot, posted };
+    const series = this.series.read();
+    const [state, ...changes] = series.map(([header]) => header);
+    if (!state) return undefined;
+    const keyChanges = changes.flatMap(({ keyChanges }) => keyChanges ?? []);
+    const resourceEdits = changes.flatMap(({ resourceEdits }) => resourceEdits ?? []);
+    this.#prekeys = prekeysOf(state.keys);
+    return {
+      ...(changes.at(-1) ?? state),
+      snapshot: concat(series.map(([{ inline }, body]) => body.subarray(inline))),
+      posted: this.messages.read(series, restored),
+      keys: state.keys && joinKeys(state.keys, keyChanges),
+      resources: applyEdits(state.resources, resourceEdits),
+    };
   }
 
-  write({ snapshot, posted, ...rest }: SessionState): void {
-    const changes = new Map<string, Uint8Array | undefined>();
-    for (const msg of this.#messages.keys()) if (!posted.has(msg)) this.#messages.delete(msg);
-    const loose = [...posted.values()].filter(({ msg }) => this.#messages.get(msg!)!.batch === undefined);
-    const header: StateHeader = { format: 1, ...rest, messages: [] };
-    const body = [snapshot];
-    if (this.#fitsInline(loose)) {
-      body.unshift(this.#encodeBatch(loose));
-      header.format = latestFormat;
-      header.inline = body[0]!.length;
-    } else {
-      for (const batch of this.#newBatches(loose)) changes.set(`messages/${batch[0]!.msg}`, this.#encodeBatch(batch));
-    }
-    const batches = new Set<number>();
-    for (const [msg, { settled, content, path = null }] of posted) {
-      const batch = this.#messages.get(msg)!.batch ?? inline;
-      if (batch !== inline) batches.add(batch);
-      header.messages.push([msg, batch, (settled ? settledFlag : 0) | (content ? contentFlag : 0), path]);
-    }
-    for (const batch of this.#batches) if (!batches.has(batch)) changes.set(`messages/${batch}`, undefined);
-    if (this.#hasTaken) changes.set("taken", undefined);
-    this.#store.write(changes.set("state", join(header, body)));
-    this.#batches = batches;
+  write({ snapshot, posted, changedMessages, ...rest }: Commit): void {
+    const all = hasAllParts(snapshot);
+    const writes: Writes = new Map();
+    const [messages, body] = this.messages.write(writes, posted, all ? undefined : changedMessages);
+    if (all) this.#eraseDeletedKeys(writes, rest.keys);
+    if (this.#hasTaken) writes.set("taken", undefined);
+    this.series.add(writes, all, { ...rest, ...messages }, [...body, snapshot]);
+    this.#store.write(writes);
     this.#hasTaken = false;
   }
 
@@ -134,70 +103,24 @@ export class SessionRecords {
   readTaken(): number[] {
     const record = this.#store.get("taken");
     this.#hasTaken = !!record;
-    return record ? split<number[]>("taken", record)[0] : [];
+    return record ? decodeRecord<number[]>("taken", record)[0] : [];
   }
 
   writeTaken(deliveries: number[]): void {
-    this.#store.write(new Map([["taken", join(deliveries, [])]]));
+    this.#store.write(new Map([["taken", encodeRecord(deliveries, [])]]));
     this.#hasTaken = true;
   }
 
-  // A platform with transactions charges for adding and deleting a record, but not for a larger state.
-  #fitsInline(messages: Posted[]): boolean {
-    if (!this.#store.begin || messages.length === 0) return false;
-    return messages.reduce((sum, { size }) => sum + size + entryBytes, 0) <= batchBytes;
-  }
-
-  /** Assigns messages to batches, each named after its first message. */
-  #newBatches(messages: Posted[]): Posted[][] {
-    const batches: Posted[][] = [];
-    let room = 0;
-    for (const message of messages) {
-      if (message.size >= room) {
-        batches.push([]);
-        room = batchBytes;
-      }
-      room -= message.size;
-      batches.at(-1)!.push(message);
-      this.#messages.get(message.msg!)!.batch = batches.at(-1)![0]!.msg!;
-    }
-    return batches;
-  }
-
-  #encodeBatch(batch: Posted[]): Bytes {
-    const contents = batch.map(({ content, at, size }) => content?.subarray(at, at + size) ?? new Uint8Array());
-    const entries = batch.map(
-      ({ msg, from, to, id = null }, i): BatchEntry => [msg!, from, to, id, contents[i]!.length, this.expiry(msg!)],
-    );
-    return join(entries, contents);
+  /** A deleted prekey takes its receive keys along, also those in the records that earlier series have left. */
+  #eraseDeletedKeys(writes: Writes, keys: KeyRecord | undefined): void {
+    const present = prekeysOf(keys);
+    const deleted = this.#prekeys.filter(({ signed }) => !present.some((prekey) => prekey.signed === signed));
+    const times = deleted.map(({ created }) => created);
+    this.#prekeys = present;
+    if (times.length > 0) this.series.erase(writes, ({ keyChanges }) => holdsKeyOf(keyChanges, times));
   }
 }
 
-function decodeBatch(key: string, record: Uint8Array | undefined): [msg: number, [BatchEntry, Bytes]][] {
-  const [entries, body] = split<BatchEntry[]>(key, record ?? damaged(key));
-  let end = 0;
-  return entries.map((entry) => {
-    const [msg, , , , size] = entry;
-    end += size;
-    return end > body.length ? damaged(key) : [msg, [entry, body.subarray(end - size, end)]];
-  });
-}
-
-function join(header: unknown, body: Uint8Array[]): Bytes {
-  return concat([utf8(`${JSON.stringify(header)}\n`), ...body]);
-}
-
-function split<Header>(key: string, record: Uint8Array): [Header, Bytes] {
-  // A plain view, because the slice method of a Node.js Buffer does not copy.
-  const bytes = new Uint8Array(record.buffer as ArrayBuffer, record.byteOffset, record.length);
-  const end = bytes.indexOf(0x0a) + 1;
-  try {
-    return [JSON.parse(fromUtf8(bytes.subarray(0, end)) ?? ""), bytes.subarray(end)];
-  } catch {
-    return damaged(key);
-  }
-}
-
-function damaged(key: string): never {
-  throw new Error(`the record ${key} is missing or damaged`);
+function prekeysOf(keys: KeyRecord | undefined): PrekeyName[] {
+  return keys?.prekeys.map(([signed, , created]) => ({ signed, created })) ?? [];
 }

@@ -230,8 +230,9 @@ export function indexAfter(batches: Batch[], seq: number): number {
 
 const noBytes = new Uint8Array();
 
-function tombstoneOf(batch: Omit<OwnBatch, "body">): OwnBatch {
-  return { ...batch, key: "", body: noBytes, messages: 0, counts: undefined };
+// The recipient comes first, because findEdits recognises a stored tombstone by it.
+function tombstoneOf({ to, ...batch }: Omit<OwnBatch, "body">): OwnBatch {
+  return { to, ...batch, key: "", body: noBytes, messages: 0, counts: undefined };
 }
 
 export function sizeOf(batch: Batch): number {

@@ -2,7 +2,7 @@ import type { Resource, Slot } from "../../base/resource.ts";
 import type { Membership, Settings } from "./membership.ts";
 import type { SavedJoin, SavedMembership } from "./saved-membership.ts";
 
-// A longer list of present and former members is stored only before hibernation, and not with each commit.
+// A longer list of present and former members is stored only before hibernation, because each commit compares it.
 const maxListed = 256;
 
 /** The membership that a join continues. Any other of the previous instance is ended. */

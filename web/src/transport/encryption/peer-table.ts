@@ -16,8 +16,6 @@ export interface HeldFrame extends OutgoingFrame {
 /** What is known of another runtime's keys. */
 export class Peer {
   readonly url: string;
-  /** Its verified prekey. */
-  prekey: Bytes | undefined;
   /** A signed prekey from the node, which is verified when a frame first needs it. */
   unverified: string | undefined;
   /** It is known to have no prekey. */
@@ -25,8 +23,6 @@ export class Peer {
   sendKey: SendKey | undefined;
   /** The ID of its key that last opened a frame. */
   confirmed = 0;
-  /** The node has reported that it left. */
-  gone = false;
   /** Something has needed it since the last `dropUnused`. */
   used = true;
   /** How many verifications and derivations are under way. Frames wait for them. */
@@ -36,9 +32,29 @@ export class Peer {
   lostFrames = false;
   askedAt = -Infinity;
   offeredAt = -Infinity;
+  readonly #table: PeerTable;
+  // These two are stored, so each change is reported to the table.
+  #prekey: Bytes | undefined;
+  #gone = false;
 
-  constructor(url: string) {
+  constructor(url: string, table: PeerTable) {
     this.url = url;
+    this.#table = table;
+  }
+
+  /** Its verified prekey. */
+  get prekey(): Bytes | undefined {
+    return this.#prekey;
+  }
+
+  /** The node has reported that it left. */
+  get gone(): boolean {
+    return this.#gone;
+  }
+
+  set gone(gone: boolean) {
+    if (gone !== this.#gone) this.#table.changed?.add(this.url);
+    this.#gone = gone;
   }
 
   /** Whether frames or tasks depend on this entry. */
@@ -52,7 +68,8 @@ export class Peer {
 
   setPrekey(prekey: Bytes | undefined): void {
     if (!this.hasPrekey(prekey)) this.sendKey = undefined;
-    this.prekey = prekey;
+    this.#table.changed?.add(this.url);
+    this.#prekey = prekey;
     this.unverified = undefined;
     this.gone = false;
   }
@@ -60,6 +77,8 @@ export class Peer {
 
 /** The peers at one node, and the frames that wait for their keys. Both are limited. */
 export class PeerTable {
+  /** If set, collects the URLs of the peers that were dropped, have left or returned, or were given a prekey. */
+  changed: Set<string> | undefined;
   readonly #peers = new Map<string, Peer>();
   // The latest peers that have left, oldest first. Some may be back.
   readonly #departed = new Set<string>();
@@ -88,7 +107,7 @@ export class PeerTable {
       return peer;
     }
     if (this.#peers.size >= Math.max(maxPeers, this.#raisedLimit)) this.#evict();
-    peer = new Peer(url);
+    peer = new Peer(url, this);
     this.#peers.set(url, peer);
     return peer;
   }
@@ -106,7 +125,7 @@ export class PeerTable {
     const url = this.#departed.values().next().value!;
     const oldest = this.#peers.get(url);
     this.#departed.delete(url);
-    if (oldest?.gone && !oldest.busy) this.#peers.delete(url);
+    if (oldest?.gone && !oldest.busy) this.#drop(oldest);
   }
 
   /**
@@ -116,7 +135,7 @@ export class PeerTable {
   dropUnused(watched: ReadonlySet<string>): void {
     for (const peer of this.#peers.values()) {
       const present = watched.has(peer.url) && !peer.gone;
-      if (!peer.used && !peer.busy && !present) this.#peers.delete(peer.url);
+      if (!peer.used && !peer.busy && !present) this.#drop(peer);
       peer.used = false;
     }
   }
@@ -137,10 +156,15 @@ export class PeerTable {
     return peer.held.splice(0);
   }
 
+  #drop({ url }: Peer): void {
+    this.#peers.delete(url);
+    this.changed?.add(url);
+  }
+
   #evict(): void {
     for (const peer of this.#peers.values()) {
       if (peer.busy) continue;
-      this.#peers.delete(peer.url);
+      this.#drop(peer);
       return;
     }
   }

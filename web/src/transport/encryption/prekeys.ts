@@ -39,6 +39,8 @@ export interface Opened {
 export class Prekeys {
   /** The current one first. */
   list: Prekey[] = [];
+  /** If set, collects the names of the receive keys that `accept` changes, each with whether it is new. */
+  changed: Map<string, boolean> | undefined;
   readonly #runtime: string;
   readonly #identity: Identity;
   readonly #extractable: boolean;
@@ -117,6 +119,7 @@ export class Prekeys {
     const known = prekey.derived.get(name);
     if (counter <= (known?.counter ?? 0)) return "replayed";
     (known ?? key).counter = counter;
+    this.changed?.set(name, !known || !!this.changed.get(name));
     if (known) return "known-key";
     prekey.derived.set(name, key);
     return "new-key";
