@@ -32,6 +32,7 @@ var exports = map[string][2]int{
 	"step":        {1, 1},
 	"step_packed": {1, 1},
 	"snapshot":    {0, 1},
+	"changes":     {1, 1},
 	"restore":     {1, 1},
 	"output":      {0, 1},
 }

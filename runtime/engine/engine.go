@@ -7,6 +7,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/random"
 	"github.com/hyroute/hyroute/runtime/resolver"
 	"github.com/hyroute/hyroute/runtime/session"
+	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
 // Instant is a point in time in milliseconds, on the host's monotonic clock.
@@ -27,6 +28,8 @@ type Config struct {
 // Engine is the routing core. It dispatches events to its parts and connects the parts to each other. An Engine is not
 // safe for concurrent use.
 type Engine struct {
+	records  snapshot.Series
+	recorded bool
 	env
 	outbox     outbox
 	router     router

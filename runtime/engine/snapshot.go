@@ -28,17 +28,30 @@ func (e *Engine) Compact() bool { return e.config.Compact }
 // SnapshotInto is like Snapshot, but reuses buffer for the result if buffer is large enough.
 func (e *Engine) SnapshotInto(buffer []byte) []byte {
 	c := snapshot.WriterInto(buffer)
+	e.write(c)
+	return snapshot.Seal(c.Bytes())
+}
+
+// Changes returns a record of what has changed since the last call, and reuses buffer if it is large enough. The record
+// is whole if all is set, and on the first call. Restore takes a whole record with those that followed it.
+func (e *Engine) Changes(buffer []byte, all bool) []byte {
+	c := e.records.Begin(buffer, all || !e.recorded)
+	e.recorded = true
+	e.write(c)
+	return e.records.End(c)
+}
+
+func (e *Engine) write(c *snapshot.Codec) {
 	version := uint64(snapshotVersion)
 	c.Version(&version)
 	e.config.snapshot(c)
 	e.snapshot(c)
-	return snapshot.Seal(c.Bytes())
 }
 
 // Restore builds an Engine from the result of Snapshot. It fails if the bytes are damaged or have an unsupported format
 // version. If the host has restarted as well, it must then pass a Restored event.
 func Restore(b []byte) (*Engine, error) {
-	b, err := snapshot.Unseal(b)
+	b, err := snapshot.Open(b)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,10 @@ type Codec struct {
 	reading bool
 	err     error
 	version uint64
+
+	recording, whole bool // see Series
+	section          uint64
+	partAt           int
 }
 
 // Version writes or reads the format version, which Since then refers to.

@@ -87,6 +87,15 @@ func (d *Door) Snapshot() ([]byte, error) {
 	return d.out, nil
 }
 
+// Changes returns the core's next record.
+func (d *Door) Changes(all bool) ([]byte, error) {
+	if d.core == nil {
+		return nil, errClosed
+	}
+	d.out = d.core.Changes(d.out, all)
+	return d.out, nil
+}
+
 func (d *Door) compact() bool { return d.core != nil && d.core.Compact() }
 
 // Restore creates a core from the result of Snapshot, replacing any previous core.

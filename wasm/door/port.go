@@ -54,6 +54,9 @@ func (p *Port) StepPacked(size int32) int32 {
 // Snapshot calls Door.Snapshot.
 func (p *Port) Snapshot() int32 { return p.give(p.door.Snapshot()) }
 
+// Changes calls Door.Changes.
+func (p *Port) Changes(all int32) int32 { return p.give(p.door.Changes(all != 0)) }
+
 // Restore calls Door.Restore with the first size bytes of the input. It returns 0 on success.
 func (p *Port) Restore(size int32) int32 {
 	if !p.holds(size) {

@@ -62,7 +62,17 @@ func Snapshot() int32 {
 	return port.Snapshot()
 }
 
-// Restore creates the core from a snapshot.
+// Changes writes the core's next record to the output.
+//
+//go:wasmexport changes
+func Changes(all int32) int32 {
+	if port.Compact() {
+		heap.check()
+	}
+	return port.Changes(all)
+}
+
+// Restore creates the core from a snapshot, or from a series of records.
 //
 //go:wasmexport restore
 func Restore(size int32) int32 { return port.Restore(size) }
