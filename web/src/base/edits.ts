@@ -65,7 +65,7 @@ export function findEdits(json: unknown, value: unknown): Edit[] {
 /** An object in a list is recognised by its first field, so that removing one does not change all that follow. */
 function nameOf(item: unknown): unknown {
   if (!isPlain(item)) return undefined;
-  for (const key in item) return typeof item[key] === "object" ? undefined : item[key];
+  for (const key in item) return typeof item[key] === "string" || Number.isFinite(item[key]) ? item[key] : undefined;
   return undefined;
 }
 
@@ -83,5 +83,6 @@ function haveSameFields(old: unknown, now: unknown): old is Container {
 }
 
 function isPlain(value: unknown): value is Container {
-  return typeof value === "object" && value !== null && Object.getPrototypeOf(value) === Object.prototype;
+  if (typeof value !== "object" || value === null) return false;
+  return Object.getPrototypeOf(value) === Object.prototype && typeof (value as Container).toJSON !== "function";
 }
