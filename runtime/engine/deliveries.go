@@ -16,6 +16,7 @@ type deliveries struct {
 	open     ledger.Ledger[*delivery]
 	counted  int                     // number of open deliveries that count towards Numbers.Handed
 	backlogs map[address.Address]int // those deliveries by listener; nil unless a listener may be near its limit
+	changes  snapshot.List
 	spare    pool.Spare[*delivery]
 	pooled   pool.Pool[*Deliver]
 	receipts []session.Receipt // scratch buffer for the taken method
@@ -112,6 +113,7 @@ func (ds *deliveries) start(source *delivery, effect *Deliver) {
 
 func (ds *deliveries) track(d *delivery) {
 	ds.open.Put(d.id, d)
+	ds.changes.Mark(d.id, d)
 	if d.counts() {
 		ds.count(d, +1)
 	}
@@ -120,7 +122,11 @@ func (ds *deliveries) track(d *delivery) {
 // end removes and returns a delivery. It returns nil if the delivery is not open.
 func (ds *deliveries) end(id uint64) *delivery {
 	d := ds.open.Remove(id)
-	if d != nil && d.counts() {
+	if d == nil {
+		return nil
+	}
+	ds.changes.Mark(id, d)
+	if d.counts() {
 		ds.count(d, -1)
 	}
 	return d
@@ -182,7 +188,12 @@ func (ds *deliveries) restarted() {
 func (ds *deliveries) snapshotCounter(c *snapshot.Codec) { c.Uint64(&ds.last) }
 
 func (ds *deliveries) snapshot(c *snapshot.Codec, o *outbox) {
-	snapshotEach(c, sorted(ds.open.Values()), func(d *delivery) {
+	all := func() []*delivery { return sorted(ds.open.Values()) }
+	key := func(d *delivery) uint64 { return keyIf(ds.open.Get(d.id) == d, d.id) }
+	snapshot.Entries(c, &ds.changes, ds.open.Len(), all, key, func(d *delivery) {
+		if c.Reading() {
+			d = &delivery{}
+		}
 		c.Uint64(&d.id)
 		o.snapshotRef(c, &d.message)
 		c.Uint64(&d.json)

@@ -22,14 +22,15 @@ type Config struct {
 	Direct  bool            // the host can make peer connections
 	Quiet   bool            // suppresses Routed effects for outgoing messages
 	Entries int             // limit on cached registry entries, and on local endpoints; 0 means 100,000
-	Compact bool            // keeps the state small, for a host that stores it after most steps
+	Compact bool            // suits a host that stores the state after most steps, and keeps the state small
+	// Resident lifts those limits of Compact that concern all peers together. It is for a host that stays in memory and
+	// stores only changes.
+	Resident bool
 }
 
 // Engine is the routing core. It dispatches events to its parts and connects the parts to each other. An Engine is not
 // safe for concurrent use.
 type Engine struct {
-	records  snapshot.Series
-	recorded bool
 	env
 	outbox     outbox
 	router     router
@@ -45,9 +46,10 @@ type Engine struct {
 	deliveries deliveries
 	policy     policyGate
 
-	wakeAt uint64 // time of the last Wake effect; 0 if no wake-up is pending
-	wake   Wake   // reused by every Step
-	closed bool
+	records snapshot.Series
+	wakeAt  uint64 // time of the last Wake effect; 0 if no wake-up is pending
+	wake    Wake   // reused by every Step
+	closed  bool
 }
 
 // New returns an Engine and its initial effects, which connect it to the node of its own domain. New fails if c.Runtime
@@ -80,6 +82,17 @@ func (e *Engine) DepartedBytes() int { return e.sessions.DepartedBytes() }
 // Shed asks the next Step to lower DepartedBytes by this much.
 func (e *Engine) Shed(bytes int) { e.sessions.Shed(bytes) }
 
+func (c *Config) sessionNumbers() session.Numbers {
+	n := session.DefaultNumbers()
+	if c.Compact {
+		n.Compact()
+	}
+	if c.Compact && !c.Resident {
+		n.Small()
+	}
+	return n
+}
+
 // assemble creates the parts and gives each one the parts that it calls.
 func assemble(c Config) *Engine {
 	n := DefaultNumbers()
@@ -87,9 +100,7 @@ func assemble(c Config) *Engine {
 		n.Endpoints = c.Entries
 		n.Resolver.Entries = c.Entries
 	}
-	if c.Compact {
-		n.Session.Compact()
-	}
+	n.Session = c.sessionNumbers()
 	source := random.New(c.Seed)
 	e := &Engine{env: env{
 		config: c, numbers: n, random: source,
@@ -207,9 +218,12 @@ func (e *Engine) restarted(ev *Restored) {
 	e.config.Domains = ev.Domains
 	e.config.Direct = ev.Direct
 	e.config.Quiet = ev.Quiet
+	e.config.Resident = ev.Resident
+	e.numbers.Session = e.config.sessionNumbers()
+	e.sessions.SetTotals(&e.numbers.Session)
 	e.wakeAt = 0
 	e.closed = false
-	previous := e.resolver
+	previous := e.resolver // its successor makes the next record whole, so nothing below needs a mark
 	e.resolver = resolver.New(e.config.Runtime, e.config.Domains, e.config.Direct, e.config.Seed, e.numbers.Resolver)
 	e.resolver.Advance(e.now)
 	e.resolver.Succeed(previous)

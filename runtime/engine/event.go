@@ -185,11 +185,12 @@ type ExplanationAsked struct {
 // was stored is unknown. The host calls Restore, replays the steps stored since the snapshot, and then passes Restored
 // as the first new event.
 type Restored struct {
-	Wall    uint64   // wall clock at this Step, in ms since 1970
-	Seed    uint64   // source of all randomness from here on
-	Domains []string // Domains, Direct and Quiet replace those of Config, since the new host may differ
-	Direct  bool
-	Quiet   bool
+	Wall     uint64   // wall clock at this Step, in ms since 1970
+	Seed     uint64   // source of all randomness from here on
+	Domains  []string // this and the following fields replace those of Config, since the new host may differ
+	Direct   bool
+	Quiet    bool
+	Resident bool
 }
 
 // PolicyGiven replaces the application's policy rules (docs/policy.md). The core answers with PolicyTaken.

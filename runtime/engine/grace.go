@@ -11,12 +11,14 @@ import (
 // program registers its endpoints one by one, and its peers may resend messages before it has finished.
 type restartGrace struct {
 	*env
+	unmarked
 	timer // fires at the end of the grace period; started when the first message is held
 	inbox *inbox
 
 	expected []address.Address // addresses of the previous run's listeners, sorted
 	until    uint64            // end of the grace period
 	held     arrivalQueue
+	changes  snapshot.List // of expected, which only a restart changes
 }
 
 // restarted begins the grace period. It expects the previous run's listeners, and also the listeners that the previous
@@ -67,7 +69,17 @@ func (g *restartGrace) dropSession(id uint64) { g.held.dropSession(g.env, id) }
 
 func (g *restartGrace) snapshot(c *snapshot.Codec) {
 	snapshotNumbers(c, &g.id, &g.until, &g.due)
-	snapshot.Slice(c, &g.expected, c.Address)
+	n, _ := c.BeginList(&g.changes, len(g.expected))
+	if c.Reading() {
+		g.expected = make([]address.Address, n)
+	}
+	if n > 0 {
+		c.Part(1)
+	}
+	for i := range n {
+		c.Address(&g.expected[i])
+	}
+	c.Cut()
 	g.held.snapshot(c)
 	if c.Reading() {
 		g.timers.set(g, g.due)

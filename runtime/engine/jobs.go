@@ -6,6 +6,7 @@ import "github.com/hyroute/hyroute/runtime/snapshot"
 type job interface {
 	answered(a *RegistryAnswered)
 	sentTo() *nodeConn
+	marker
 }
 
 // jobTable allocates job numbers and matches the answers of nodes to pending requests.
@@ -31,6 +32,7 @@ func (t *jobTable) expect(id uint64, j job) {
 func (t *jobTable) answer(a *RegistryAnswered) {
 	if j := t.pending[a.Job]; j != nil {
 		t.cancel(a.Job)
+		j.mark()
 		j.answered(a)
 	}
 }

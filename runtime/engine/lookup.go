@@ -29,6 +29,7 @@ type lookup struct {
 	explains []ExplanationAsked
 }
 
+func (l *lookup) mark()             { l.table.changes.Mark(l.id, l) }
 func (l *lookup) sentTo() *nodeConn { return l.node }
 
 // start sends the first query. If an answer is cached and the node is connected, it waits for that answer to expire.
@@ -245,6 +246,7 @@ func (l *lookup) enqueue(messages ...*message) {
 }
 
 func (l *lookup) remove(m *message) {
+	l.mark()
 	l.outgoing.remove(m)
 	l.endIfIdle()
 }
@@ -286,6 +288,7 @@ func (l *lookup) release() {
 }
 
 func (l *lookup) clearOffline() {
+	l.mark()
 	l.offline = address.Address{}
 	l.endIfIdle()
 }

@@ -22,6 +22,7 @@ type lookupTable struct {
 
 	byEntity map[address.Address]*lookup
 	windows  map[*nodeConn]*queryWindow
+	changes  snapshot.List
 }
 
 // room returns how many more lookups may start. Lookups that verify senders do not count, because Numbers.Claims limits
@@ -37,9 +38,29 @@ func (t *lookupTable) window(n *nodeConn) *queryWindow {
 
 func (t *lookupTable) empty() bool { return len(t.byEntity) == 0 }
 
+// find returns and marks the lookup of an entity, or returns nil.
+func (t *lookupTable) find(entity address.Address) *lookup {
+	l := t.byEntity[entity]
+	if l != nil {
+		l.mark()
+	}
+	return l
+}
+
+// at returns and marks the lookups that ask a node, oldest first.
+func (t *lookupTable) at(n *nodeConn) (list []*lookup) {
+	for _, l := range inOrder(t.byEntity) {
+		if l.node == n {
+			l.mark()
+			list = append(list, l)
+		}
+	}
+	return list
+}
+
 // open finds or starts the lookup of an entity.
 func (t *lookupTable) open(entity address.Address) *lookup {
-	l := t.byEntity[entity]
+	l := t.find(entity)
 	if l == nil {
 		l = t.create(entity)
 		l.start()
@@ -51,6 +72,7 @@ func (t *lookupTable) create(entity address.Address) *lookup {
 	l := &lookup{timer: timer{id: t.ids.nextObject()}, table: t, entity: entity}
 	l.node = t.nodes.open(entity.Domain())
 	t.byEntity[entity] = l
+	l.mark()
 	return l
 }
 
@@ -60,7 +82,7 @@ func (t *lookupTable) hold(m *message) { t.open(m.to.Entity()).hold(m) }
 // holdBehindEarlier queues a message that has a route but would overtake earlier messages. It reports whether it took
 // the message.
 func (t *lookupTable) holdBehindEarlier(m *message, by resolver.By) bool {
-	l := t.byEntity[m.to.Entity()]
+	l := t.find(m.to.Entity())
 	if l == nil || !l.blocks(m, by) {
 		return false
 	}
@@ -89,7 +111,7 @@ func (t *lookupTable) holdIfOffline(m *message, owner address.Address) bool {
 		return false
 	}
 	entity := m.to.Entity()
-	if l := t.byEntity[entity]; t.resolver.Recent(entity) || l != nil && l.offline == owner {
+	if l := t.find(entity); t.resolver.Recent(entity) || l != nil && l.offline == owner {
 		return false // the registry has just answered, or a lookup already watches the entity
 	}
 	l := t.watchOffline(entity, owner)
@@ -107,7 +129,7 @@ func (t *lookupTable) watchOffline(entity, owner address.Address) *lookup {
 	if entity.Class() != address.Entity || !t.resolver.MayUse(entity.Domain()) {
 		return nil
 	}
-	l := t.byEntity[entity]
+	l := t.find(entity)
 	if l == nil {
 		if t.room() <= 0 {
 			return nil
@@ -162,7 +184,7 @@ func (t *lookupTable) prefetch(names []address.Address) {
 func (t *lookupTable) registrationChanged(ev *RegistrationNotified) {
 	entity := ev.Address.Entity()
 	t.resolver.Forget(entity)
-	if l := t.byEntity[entity]; l != nil && ev.Status == "live" {
+	if l := t.find(entity); l != nil && ev.Status == "live" {
 		l.reregistered = true
 		l.query()
 	}
@@ -192,7 +214,7 @@ func (t *lookupTable) movedHere(endpoint address.Address) {
 
 // drained is called when the sessions with a peer have no more pending messages to an entity.
 func (t *lookupTable) drained(entity, peer address.Address) {
-	l := t.byEntity[entity]
+	l := t.find(entity)
 	if l == nil {
 		return
 	}
@@ -210,7 +232,7 @@ func (t *lookupTable) drained(entity, peer address.Address) {
 
 func (t *lookupTable) peerOffline(peer address.Address) {
 	for _, entity := range t.flights.namesAt(peer) {
-		if l := t.byEntity[entity]; l != nil && l.draining == peer {
+		if l := t.find(entity); l != nil && l.draining == peer {
 			t.sessions.Moved(peer, entity)
 		} else {
 			t.watchOffline(entity, peer)
@@ -227,19 +249,14 @@ func (t *lookupTable) peerOnline(peer address.Address) {
 }
 
 func (t *lookupTable) nodeConnected(n *nodeConn) {
-	for _, l := range inOrder(t.byEntity) {
-		if l.node == n {
-			l.query()
-		}
+	for _, l := range t.at(n) {
+		l.query()
 	}
 }
 
 func (t *lookupTable) nodeSocketLost(n *nodeConn) {
 	delete(t.windows, n)
-	for _, l := range inOrder(t.byEntity) {
-		if l.node != n {
-			continue
-		}
+	for _, l := range t.at(n) {
 		l.watchJob = 0
 		if l.job != 0 {
 			l.endQuery()
@@ -249,10 +266,7 @@ func (t *lookupTable) nodeSocketLost(n *nodeConn) {
 }
 
 func (t *lookupTable) nodeFailed(n *nodeConn) {
-	for _, l := range inOrder(t.byEntity) {
-		if l.node != n {
-			continue
-		}
+	for _, l := range t.at(n) {
 		t.senders.refuseAll(l.entity)
 		for _, m := range l.outgoing.list() {
 			m.reject(n.failure(), n.failure() == superseded)
@@ -262,7 +276,7 @@ func (t *lookupTable) nodeFailed(n *nodeConn) {
 }
 
 func (t *lookupTable) endIfIdle(entity address.Address) {
-	if l := t.byEntity[entity]; l != nil {
+	if l := t.find(entity); l != nil {
 		l.endIfIdle()
 	}
 }
@@ -282,7 +296,12 @@ func (t *lookupTable) restarted() {
 }
 
 func (t *lookupTable) snapshot(c *snapshot.Codec, o *outbox) {
-	snapshotEach(c, inOrder(t.byEntity), func(l *lookup) {
+	all := func() []*lookup { return inOrder(t.byEntity) }
+	key := func(l *lookup) uint64 { return keyIf(t.byEntity[l.entity] == l, l.id) }
+	snapshot.Entries(c, &t.changes, len(t.byEntity), all, key, func(l *lookup) {
+		if c.Reading() {
+			l = &lookup{table: t}
+		}
 		snapshotNumbers(c, &l.id, &l.job, &l.watchJob, &l.tries, &l.code, &l.due)
 		snapshotAddresses(c, &l.entity, &l.draining, &l.offline)
 		snapshotFlags(c, &l.reregistered, &l.watching)
@@ -299,7 +318,6 @@ func (t *lookupTable) snapshot(c *snapshot.Codec, o *outbox) {
 			c.Byte((*uint8)(&ev.Wish))
 		})
 		if c.Reading() {
-			l.table = t
 			t.byEntity[l.entity] = l
 			t.timers.set(l, l.due)
 			if l.job != 0 {

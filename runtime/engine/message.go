@@ -53,6 +53,8 @@ type message struct {
 // holder is a place where outgoing messages wait: a lookup, a nodeConn, a peerBacklog or a prompt.
 type holder interface{ remove(m *message) }
 
+func (m *message) mark() { m.outbox.changes.Mark(m.id, m) }
+
 // waitIn records that h holds the message, and sets the message's timer to until.
 func (m *message) waitIn(h holder, until uint64, timeoutReason string) {
 	m.holder = h
@@ -111,6 +113,7 @@ func (m *message) deliverLocally() {
 // listenerAcknowledged handles a local listener's acknowledgement. It settles the message, unless the message is a
 // publication that is still queued for its node.
 func (m *message) listenerAcknowledged() {
+	m.mark()
 	m.delivery = 0
 	if m.holder == nil {
 		m.outbox.settle(m, Settle{Outcome: "delivered"})
@@ -124,6 +127,7 @@ func (m *message) listenerRefused(reason string) {
 
 // forwarded settles a message that was written to a node, unless a local listener decides its outcome.
 func (m *message) forwarded() {
+	m.mark()
 	m.holder = nil
 	if !m.reachedListener() {
 		m.outbox.settle(m, Settle{Outcome: "taken"})

@@ -25,6 +25,7 @@ const (
 
 // nodeConn is the connection to one node. It reconnects with backoff and queues plain messages meanwhile.
 type nodeConn struct {
+	unmarked
 	timer // the next reconnect, or the timeout of the liveness probe
 	table *nodeTable
 
@@ -39,7 +40,7 @@ type nodeConn struct {
 	lostAt    uint64 // when the connection was last lost, or when the stub was deployed
 	probeJob  uint64 // job number of the open liveness probe; 0 if none is open
 	queue     sendQueue
-	watched   []address.Address // subscriptions of lookups; the registrar keeps those of endpoints
+	watched   watchList // subscriptions of lookups; the registrar keeps those of endpoints
 
 	unsubscribing unsubscriptions
 }
@@ -105,9 +106,10 @@ func (n *nodeConn) restoreRequests(resumed bool) {
 // watches that began during the outage or were lost with the socket. It ignores those that it has.
 func (n *nodeConn) renewWatches() {
 	const batch = 1000 // keeps a request below the node's message size limit
-	for i := 0; i < len(n.watched); i += batch {
-		addresses := n.watched[i:min(i+batch, len(n.watched))]
-		n.subscribe(nil, append([]address.Address(nil), addresses...)...)
+	watched := n.watched.addresses()
+	for i := 0; i < len(watched); i += batch {
+		end := min(i+batch, len(watched))
+		n.subscribe(nil, watched[i:end:end]...)
 	}
 }
 
@@ -271,12 +273,7 @@ func (n *nodeConn) subscribe(j job, addresses ...address.Address) (id uint64) {
 // unsubscribe ends a subscription. The request is repeated on each resumed connection until the node answers it.
 // A listener and a lookup can share the subscription to <entity>/registration, which then lasts until both have ended.
 func (n *nodeConn) unsubscribe(a address.Address) {
-	for _, watched := range n.watched {
-		if watched == a {
-			return
-		}
-	}
-	if !n.table.resolver.ListensAt(a) {
+	if n.watched.index(a) < 0 && !n.table.resolver.ListensAt(a) {
 		n.unsubscribing.add(n, a)
 	}
 }
@@ -286,16 +283,13 @@ func (n *nodeConn) withdrawUnsubscribe(a address.Address) { n.unsubscribing.with
 
 // watch subscribes to an address until unwatch is called. The subscription is renewed after each reconnect.
 func (n *nodeConn) watch(j job, a address.Address) (id uint64) {
-	n.watched = append(n.watched, a)
+	n.watched.add(a)
 	return n.subscribe(j, a)
 }
 
 func (n *nodeConn) unwatch(a address.Address) {
-	for i, w := range n.watched {
-		if w == a {
-			n.watched = append(n.watched[:i], n.watched[i+1:]...)
-			n.unsubscribe(a)
-			return
-		}
+	removed := n.watched.remove(a)
+	if removed {
+		n.unsubscribe(a)
 	}
 }

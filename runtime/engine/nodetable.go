@@ -137,7 +137,7 @@ func (t *nodeTable) snapshot(c *snapshot.Codec) {
 		c.String(&n.domain)
 		c.Bool(&n.live)
 		c.String(&n.failed)
-		snapshot.Slice(c, &n.watched, c.Address)
+		n.watched.snapshot(c)
 		if c.Reading() {
 			n.table = t
 			n.unsubscribing = unsubscriptions{}

@@ -18,6 +18,7 @@ type outbox struct {
 
 	messages     ledger.Ledger[*message] // keyed by the host's message ID
 	redeliveries int                     // number of messages whose redeliver flag is set
+	changes      snapshot.List
 	spare        pool.Spare[*message]
 	outcomes     pool.Pool[*outcome]
 }
@@ -76,6 +77,15 @@ func (o *outbox) post(ev *MessagePosted) {
 	o.router.dispatch(m, ev.Hint)
 }
 
+// find returns and marks the message with that ID of the host, or returns nil.
+func (o *outbox) find(msg uint64) *message {
+	m := o.messages.Get(msg)
+	if m != nil {
+		m.mark()
+	}
+	return m
+}
+
 // askedHere reports whether response answers a request that was posted in this runtime and is still pending.
 func (o *outbox) askedHere(response *message) bool {
 	for _, m := range o.messages.Values() {
@@ -89,6 +99,7 @@ func (o *outbox) askedHere(response *message) bool {
 // settle reports the outcome of a message and releases its content. Further calls for the same message do nothing. The
 // outbox keeps a settled message only while it may still arrive late or its response is awaited.
 func (o *outbox) settle(m *message, s Settle) {
+	m.mark()
 	if m.settled {
 		return
 	}
@@ -131,7 +142,7 @@ func (o *outbox) forgetLate(m *message) {
 }
 
 func (o *outbox) answerReceived(ev *AnswerReceived) {
-	m := o.messages.Get(ev.Msg)
+	m := o.find(ev.Msg)
 	switch {
 	case m == nil || m.late:
 	case !ev.More && m.sliding != 0 && m.awaitsLookup(): // its layer has given up, so it must not leave later
@@ -164,7 +175,7 @@ var reasons = map[session.Outcome]string{
 
 // sessionSettled settles or reroutes a message that has left its session.
 func (o *outbox) sessionSettled(a *session.Settled) {
-	m := o.messages.Get(a.Msg)
+	m := o.find(a.Msg)
 	if m == nil || m.settled {
 		return
 	}
@@ -198,7 +209,7 @@ func (o *outbox) sessionSettled(a *session.Settled) {
 
 // sessionPast handles the session's report that a message which expired in flight has arrived or never will.
 func (o *outbox) sessionPast(a *session.Past) {
-	if m := o.messages.Get(a.Msg); m != nil && m.late {
+	if m := o.find(a.Msg); m != nil && m.late {
 		o.forgetLate(m)
 	}
 }
@@ -243,14 +254,18 @@ func (o *outbox) close() {
 }
 
 func (o *outbox) snapshot(c *snapshot.Codec, nodes *nodeTable) {
-	snapshotEach(c, sorted(o.messages.Values()), func(m *message) {
+	all := func() []*message { return sorted(o.messages.Values()) }
+	key := func(m *message) uint64 { return keyIf(o.messages.Get(m.msg) == m, m.id) }
+	snapshot.Entries(c, &o.changes, o.messages.Len(), all, key, func(m *message) {
+		if c.Reading() {
+			m = &message{outbox: o}
+		}
 		m.snapshot(c)
 		node, _ := m.holder.(*nodeConn)
 		nodes.snapshotOptionalRef(c, &node)
 		if !c.Reading() {
 			return
 		}
-		m.outbox = o
 		o.messages.Put(m.msg, m)
 		o.timers.set(m, m.due)
 		if m.redeliver {

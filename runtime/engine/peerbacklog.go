@@ -68,8 +68,9 @@ func (b *peerBacklog) remove(m *message) {
 	b.changed()
 }
 
-// changed updates peerTable.holding.
+// changed marks the connection, and updates peerTable.holding.
 func (b *peerBacklog) changed() {
+	b.conn.mark()
 	if b.queue.empty() {
 		delete(b.conn.table.holding, b.conn.peer)
 	} else {

@@ -48,6 +48,8 @@ const (
 	connected
 )
 
+func (p *peerConn) mark() { p.table.changes.Mark(p.id, p) }
+
 // usable reports whether the session layer has validated a direct path.
 func (p *peerConn) usable() bool {
 	_, usable, _ := p.table.sessions.Channels(p.peer)

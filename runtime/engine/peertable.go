@@ -21,12 +21,30 @@ type peerTable struct {
 	offers   []*peerConn                   // connections whose offer is sent at the end of this Step
 	active   int                           // number of connections that are not idle
 	accepted []uint64                      // times of the offers accepted in the last minute
+	changes  snapshot.List
+}
+
+// marked returns its argument, which may be nil. Entries pass through it on their way from a map to a change.
+func (t *peerTable) marked(p *peerConn) *peerConn {
+	if p != nil {
+		p.mark()
+	}
+	return p
+}
+
+// all returns and marks all entries, oldest first.
+func (t *peerTable) all() []*peerConn {
+	all := inOrder(t.byPeer)
+	for _, p := range all {
+		p.mark()
+	}
+	return all
 }
 
 // open finds or creates the entry for a peer.
 func (t *peerTable) open(peer address.Address) *peerConn {
 	if t.last != nil && t.last.peer == peer {
-		return t.last
+		return t.marked(t.last)
 	}
 	p := t.byPeer[peer]
 	if p == nil {
@@ -38,13 +56,13 @@ func (t *peerTable) open(peer address.Address) *peerConn {
 		t.byPeer[peer] = p
 	}
 	t.last = p
-	return p
+	return t.marked(p)
 }
 
 // evict forgets the older half of the unused entries.
 func (t *peerTable) evict() {
 	var unused []*peerConn
-	for _, p := range inOrder(t.byPeer) {
+	for _, p := range t.all() {
 		if p.phase == idle && !p.awaitsNode && p.backlog.queue.empty() {
 			unused = append(unused, p)
 		}
@@ -122,7 +140,7 @@ func (t *peerTable) signalReceived(ev *SignalReceived) {
 	if !ev.Peer.IsRuntime() || ev.Peer == t.config.Runtime || ev.Attempt == 0 {
 		return
 	}
-	switch p := t.byPeer[ev.Peer]; {
+	switch p := t.marked(t.byPeer[ev.Peer]); {
 	case ev.Kind != "offer":
 		if p != nil && p.attempt == ev.Attempt {
 			p.signalled(ev.Kind)
@@ -161,7 +179,7 @@ func (t *peerTable) accept(peer address.Address) bool {
 }
 
 func (t *peerTable) stubChanged(ev *StubChanged) {
-	switch p := t.byStub[ev.Stub]; {
+	switch p := t.marked(t.byStub[ev.Stub]); {
 	case p == nil:
 	case ev.Status == StatusLive && p.phase != connected:
 		p.opened()
@@ -177,7 +195,7 @@ func (t *peerTable) stubChanged(ev *StubChanged) {
 
 // closeSurplus closes a connection that the session layer no longer wants.
 func (t *peerTable) closeSurplus(stub uint64) {
-	if p := t.byStub[stub]; p != nil {
+	if p := t.marked(t.byStub[stub]); p != nil {
 		p.signal("bye")
 		p.fail("surplus")
 	} else {
@@ -186,7 +204,7 @@ func (t *peerTable) closeSurplus(stub uint64) {
 }
 
 func (t *peerTable) restartICE(stub uint64) {
-	p := t.byStub[stub]
+	p := t.marked(t.byStub[stub])
 	if p == nil {
 		return
 	}
@@ -205,7 +223,7 @@ func (t *peerTable) pathChanged(a *session.Preferred) {
 
 // presenceChanged stops dialling a peer that is offline, and dials again when it returns.
 func (t *peerTable) presenceChanged(peer address.Address, online bool) {
-	switch p := t.byPeer[peer]; {
+	switch p := t.marked(t.byPeer[peer]); {
 	case p == nil || p.refused:
 	case !online && p.phase == dialing:
 		p.withdrawOffer()
@@ -221,13 +239,13 @@ func (t *peerTable) presenceChanged(peer address.Address, online bool) {
 func (t *peerTable) advertise(name address.Address) {
 	for _, p := range inOrder(t.byStub) {
 		if p.phase == connected {
-			p.advertise(name)
+			t.marked(p).advertise(name)
 		}
 	}
 }
 
 func (t *peerTable) nodeConnected(n *nodeConn) {
-	for _, p := range inOrder(t.byPeer) {
+	for _, p := range t.all() {
 		switch {
 		case !n.serves(p.peer.Domain()):
 		case p.awaitsNode:
@@ -247,7 +265,7 @@ func (t *peerTable) nodeConnected(n *nodeConn) {
 // networkChanged restarts ICE on open connections and redials pending or failed ones at once. Traffic uses the relay
 // meanwhile.
 func (t *peerTable) networkChanged() {
-	for _, p := range inOrder(t.byPeer) {
+	for _, p := range t.all() {
 		if !p.refused {
 			p.retryAt = min(p.retryAt, t.now)
 		}
@@ -261,7 +279,7 @@ func (t *peerTable) networkChanged() {
 
 // policyChanged closes the connections that the new policy forbids, and routes all held messages again.
 func (t *peerTable) policyChanged() {
-	for _, p := range inOrder(t.byPeer) {
+	for _, p := range t.all() {
 		if p.phase != idle && !t.resolver.Welcomes(p.peer, true) {
 			p.disconnect()
 			p.backOff(true)
@@ -271,7 +289,7 @@ func (t *peerTable) policyChanged() {
 }
 
 func (t *peerTable) closeSuperseded() {
-	for _, p := range inOrder(t.byPeer) {
+	for _, p := range t.all() {
 		if t.nodes.superseded(p.peer.Domain()) {
 			p.disconnect()
 		}
@@ -279,7 +297,7 @@ func (t *peerTable) closeSuperseded() {
 }
 
 func (t *peerTable) close() {
-	for _, p := range inOrder(t.byPeer) {
+	for _, p := range t.all() {
 		p.disconnect()
 	}
 }
@@ -302,12 +320,16 @@ func (t *peerTable) restarted() {
 }
 
 func (t *peerTable) snapshot(c *snapshot.Codec, o *outbox) {
-	snapshotEach(c, inOrder(t.byPeer), func(p *peerConn) {
+	all := func() []*peerConn { return inOrder(t.byPeer) }
+	key := func(p *peerConn) uint64 { return keyIf(t.byPeer[p.peer] == p, p.id) }
+	snapshot.Entries(c, &t.changes, len(t.byPeer), all, key, func(p *peerConn) {
+		if c.Reading() {
+			p = &peerConn{table: t}
+		}
 		p.snapshot(c, o)
 		if !c.Reading() {
 			return
 		}
-		p.table = t
 		p.backlog.conn = p
 		t.byPeer[p.peer] = p
 		t.timers.set(p, p.due)

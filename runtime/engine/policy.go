@@ -21,6 +21,7 @@ type policyGate struct {
 
 // prompt is an open question to the application, with the messages that depend on it.
 type prompt struct {
+	unmarked
 	timer // the timeout of the question; the timer's ID is also the job number
 	gate  *policyGate
 

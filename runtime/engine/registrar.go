@@ -14,6 +14,7 @@ type registrar struct {
 
 	active  map[address.Address]*registration
 	leaving map[address.Address]*deregistration
+	changes snapshot.List // of active
 }
 
 // add starts listening at an address. It returns false if the address is already an endpoint or cannot be one.
@@ -27,7 +28,7 @@ func (r *registrar) add(a address.Address) bool {
 	}
 	r.resolver.Listen(a)
 	if name := r.publicName(a); !name.IsZero() {
-		r.open(name).listeners++
+		r.open(name).addListeners(1)
 	}
 	return true
 }
@@ -84,7 +85,7 @@ func (r *registrar) remove(a address.Address) {
 	if reg == nil {
 		return
 	}
-	reg.listeners--
+	reg.addListeners(-1)
 	if reg.listeners > 0 {
 		return
 	}
@@ -145,6 +146,7 @@ func (r *registrar) nodeSocketLost(n *nodeConn) {
 		if !reg.isSubscription() || reg.phase != registered {
 			reg.phase = unregistered
 		}
+		reg.mark()
 		reg.job = 0
 		reg.stopTimer()
 	}
@@ -162,18 +164,13 @@ func (r *registrar) restarted() {
 	}
 }
 
-func (r *registrar) snapshotListeners(c *snapshot.Codec) {
-	listening := r.resolver.Listening()
-	snapshot.Slice(c, &listening, func(a *address.Address) {
-		c.Address(a)
-		if c.Reading() {
-			r.resolver.Listen(*a)
-		}
-	})
-}
-
 func (r *registrar) snapshot(c *snapshot.Codec) {
-	snapshotEach(c, inOrder(r.active), func(reg *registration) {
+	all := func() []*registration { return inOrder(r.active) }
+	key := func(reg *registration) uint64 { return keyIf(r.active[reg.name] == reg, reg.id) }
+	snapshot.Entries(c, &r.changes, len(r.active), all, key, func(reg *registration) {
+		if c.Reading() {
+			reg = &registration{registrar: r}
+		}
 		snapshotNumbers(c, &reg.id, &reg.job, &reg.tries, &reg.due)
 		c.Address(&reg.name)
 		c.Int(&reg.listeners)
@@ -186,7 +183,6 @@ func (r *registrar) snapshot(c *snapshot.Codec) {
 			}
 		}
 		if c.Reading() {
-			reg.registrar = r
 			r.active[reg.name] = reg
 			r.timers.set(reg, reg.due)
 			r.jobs.expect(reg.job, reg)

@@ -30,8 +30,14 @@ const (
 	denied // refused by the node, but still retried because the name may become free
 )
 
+func (reg *registration) mark()                { reg.registrar.changes.Mark(reg.id, reg) }
 func (reg *registration) sentTo() *nodeConn    { return reg.node }
 func (reg *registration) isSubscription() bool { return reg.name.Class() == address.Publish }
+
+func (reg *registration) addListeners(n int) {
+	reg.mark()
+	reg.listeners += n
+}
 
 func (reg *registration) register() {
 	if !reg.node.isLive() {
@@ -121,6 +127,7 @@ func (reg *registration) timeout() {
 
 // deregistration deletes a registry entry. It is sent again after each reconnect until the node answers.
 type deregistration struct {
+	unmarked
 	id        uint64
 	registrar *registrar
 	name      address.Address

@@ -15,6 +15,7 @@ type routeLog struct {
 
 	byFlow    map[flow]*loggedRoute
 	lastRoute uint64 // number of the most recently seen route
+	changes   snapshot.List
 }
 
 // flow identifies the messages that have the same sender, recipient and path preference.
@@ -56,8 +57,14 @@ func (l *routeLog) record(m *envelope, r *resolver.Route, lookedUp bool) {
 	}
 	if len(l.byFlow) >= l.numbers.Flows {
 		clear(l.byFlow)
+		l.changes = snapshot.List{}
 	}
-	l.byFlow[f] = &loggedRoute{l.ids.nextObject(), f, r.By, r.Peer, reason, steps}
+	if last != nil {
+		l.changes.Mark(last.id, last)
+	}
+	next := &loggedRoute{l.ids.nextObject(), f, r.By, r.Peer, reason, steps}
+	l.byFlow[f] = next
+	l.changes.Mark(next.id, next)
 	if lookedUp {
 		steps = steps.Asked()
 	}
@@ -120,7 +127,12 @@ func pathName(direct bool) string {
 func (l *routeLog) restarted() { clear(l.byFlow) }
 
 func (l *routeLog) snapshot(c *snapshot.Codec) {
-	snapshotEach(c, inOrder(l.byFlow), func(r *loggedRoute) {
+	all := func() []*loggedRoute { return inOrder(l.byFlow) }
+	key := func(r *loggedRoute) uint64 { return keyIf(l.byFlow[r.flow] == r, r.id) }
+	snapshot.Entries(c, &l.changes, len(l.byFlow), all, key, func(r *loggedRoute) {
+		if c.Reading() {
+			r = &loggedRoute{}
+		}
 		c.Uint64(&r.id)
 		snapshotAddresses(c, &r.flow.from, &r.flow.to)
 		c.Byte((*uint8)(&r.flow.preference))
@@ -128,6 +140,8 @@ func (l *routeLog) snapshot(c *snapshot.Codec) {
 		c.Address(&r.peer)
 		c.String(&r.reason)
 		c.Uint64((*uint64)(&r.steps))
-		l.byFlow[r.flow] = r
+		if c.Reading() {
+			l.byFlow[r.flow] = r
+		}
 	})
 }

@@ -29,6 +29,7 @@ func (rt *router) resolve(m *message, hint *resolver.Hint) *resolver.Route {
 // dispatch routes a message: it delivers the message locally, sends it, queues it or rejects it. A queued message
 // passes through dispatch again when its wait ends.
 func (rt *router) dispatch(m *message, hint *resolver.Hint) {
+	m.mark()
 	r := rt.resolve(m, hint)
 	if !rt.lookups.empty() {
 		held := rt.lookups.holdBehindEarlier(m, r.By)

@@ -16,6 +16,8 @@ type senderTable struct {
 
 	byName  map[address.Address][]*claim
 	perPeer map[address.Address]int // number of open claims of each peer
+	count   int                     // of all claims
+	changes snapshot.List
 }
 
 // claim is one runtime's unconfirmed use of a sender name, with the messages that wait for the confirmation. A claim
@@ -41,8 +43,8 @@ const (
 // inbox at once. Otherwise it waits for the registry, or is refused if its peer has too many open claims.
 func (t *senderTable) verify(a *arrival) {
 	name := a.From.Entity()
-	if c := t.find(name, a.Peer); c != nil {
-		c.held.add(a)
+	if t.find(name, a.Peer) != nil {
+		t.hold(a)
 		return
 	}
 	switch known, _ := t.resolver.Known(name); {
@@ -70,6 +72,7 @@ func (t *senderTable) hold(a *arrival) *claim {
 		c = &claim{timer: timer{id: t.ids.nextObject()}, name: a.From.Entity(), peer: a.Peer}
 		t.insert(c)
 	}
+	c.mark()
 	c.held.add(a)
 	return c
 }
@@ -78,6 +81,7 @@ func (t *senderTable) insert(c *claim) {
 	c.table = t
 	t.byName[c.name] = append(t.byName[c.name], c)
 	t.perPeer[c.peer]++
+	t.count++
 }
 
 // names returns the number of distinct names with open claims.
@@ -127,6 +131,7 @@ func (t *senderTable) all() (all []*claim) {
 
 func (t *senderTable) dropSession(id uint64) {
 	for _, c := range t.all() {
+		c.mark()
 		c.held.dropSession(t.env, id)
 		if len(c.held) == 0 {
 			c.end()
@@ -146,7 +151,11 @@ func (t *senderTable) snapshot(c *snapshot.Codec) {
 	if !c.Since(8) {
 		return
 	}
-	snapshotEach(c, t.all(), func(x *claim) {
+	key := func(x *claim) uint64 { return keyIf(t.find(x.name, x.peer) == x, x.id) }
+	snapshot.Entries(c, &t.changes, t.count, t.all, key, func(x *claim) {
+		if c.Reading() {
+			x = &claim{}
+		}
 		snapshotNumbers(c, &x.id, &x.due, &x.tries, &x.deniedAt)
 		snapshotAddresses(c, &x.name, &x.peer)
 		x.held.snapshot(c)
@@ -169,6 +178,7 @@ func (t *senderTable) readFormat7(c *snapshot.Codec) {
 	}
 }
 
+func (c *claim) mark()    { c.table.changes.Mark(c.id, c) }
 func (c *claim) query()   { c.table.lookups.refresh(c.name) }
 func (c *claim) timeout() { c.query() }
 
@@ -203,6 +213,7 @@ func (c *claim) refuse() {
 // end removes the claim from the table. It builds a new slice, because callers may be ranging over the old one.
 func (c *claim) end() {
 	t := c.table
+	c.mark()
 	c.stopTimer()
 	var others []*claim
 	for _, other := range t.byName[c.name] {
@@ -214,6 +225,7 @@ func (c *claim) end() {
 	if others == nil {
 		delete(t.byName, c.name)
 	}
+	t.count--
 	t.perPeer[c.peer]--
 	if t.perPeer[c.peer] == 0 {
 		delete(t.perPeer, c.peer)

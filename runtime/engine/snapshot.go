@@ -32,24 +32,24 @@ func (e *Engine) SnapshotInto(buffer []byte) []byte {
 	return snapshot.Seal(c.Bytes())
 }
 
-// Changes returns a record of what has changed since the last call, and reuses buffer if it is large enough. The record
-// is whole if all is set, and on the first call. Restore takes a whole record with those that followed it.
+// Changes returns a record of what has changed since the last call, and reuses buffer if it is large enough. It must be
+// called between two Steps. The record is whole if all is set, on the first call, and after rare events such as a new
+// socket. Its second byte is then 1.
 func (e *Engine) Changes(buffer []byte, all bool) []byte {
-	c := e.records.Begin(buffer, all || !e.recorded)
-	e.recorded = true
-	e.write(c)
-	return e.records.End(c)
+	return e.records.Record(buffer, all, e.write)
 }
 
 func (e *Engine) write(c *snapshot.Codec) {
 	version := uint64(snapshotVersion)
 	c.Version(&version)
 	e.config.snapshot(c)
+	c.Cut()
 	e.snapshot(c)
 }
 
-// Restore builds an Engine from the result of Snapshot. It fails if the bytes are damaged or have an unsupported format
-// version. If the host has restarted as well, it must then pass a Restored event.
+// Restore builds an Engine from the result of Snapshot, or from a whole record of Changes and those that followed it. It
+// fails if the bytes are damaged or have an unsupported format version. If the host has restarted as well, it must then
+// pass a Restored event.
 func Restore(b []byte) (*Engine, error) {
 	b, err := snapshot.Open(b)
 	if err != nil {
@@ -89,6 +89,9 @@ func (x *Config) snapshot(c *snapshot.Codec) {
 	if c.Since(9) {
 		c.Bool(&x.Compact)
 	}
+	if c.Since(18) {
+		c.Bool(&x.Resident)
+	}
 }
 
 // snapshot writes or reads the section of each part. The order of the sections is part of the stored format. Nodes and
@@ -100,13 +103,15 @@ func (e *Engine) snapshot(c *snapshot.Codec) {
 	e.deliveries.snapshotCounter(c)
 	c.Bool(&e.closed)
 	e.random.Snapshot(c)
+	c.Cut()
 	e.policy.snapshotRules(c)
+	c.Cut()
 	e.flights.snapshot(c)
 	e.resolver.Snapshot(c)
 	e.sessions.Snapshot(c)
 	e.nodes.snapshot(c)
 	e.outbox.snapshot(c, &e.nodes)
-	e.registrar.snapshotListeners(c)
+	e.resolver.SnapshotListeners(c)
 	e.grace.snapshot(c)
 	e.registrar.snapshot(c)
 	e.lookups.snapshot(c, &e.outbox)
@@ -117,8 +122,25 @@ func (e *Engine) snapshot(c *snapshot.Codec) {
 	e.senders.snapshot(c)
 }
 
-// snapshotEach writes or reads a list, calling each for every entry. When writing, it returns entries. When reading, it
-// ignores entries and returns newly allocated ones.
+// A marker is a table entry that can note that it may differ from the last record. An entry is marked when its timer is
+// set or fires, when its job is answered, and when its table finds it for a change.
+type marker interface{ mark() }
+
+// unmarked is embedded in entries that each record visits anyway, because there are few of them.
+type unmarked struct{}
+
+func (unmarked) mark() {}
+
+// keyIf returns the key of an entry for snapshot.Entries.
+func keyIf(present bool, id uint64) uint64 {
+	if present {
+		return id
+	}
+	return 0
+}
+
+// snapshotEach writes or reads a short list, calling each for every entry. When writing, it returns entries. When
+// reading, it ignores entries and returns newly allocated ones.
 func snapshotEach[T any](c *snapshot.Codec, entries []*T, each func(*T)) []*T {
 	if n := c.Length(len(entries)); c.Reading() {
 		entries = make([]*T, n)

@@ -19,6 +19,7 @@ var parts = [][]string{
 	{"quota", "quotaKey", "usage"},
 	{"registrar", "registration", "deregistration"},
 	{"nodeTable", "nodeConn", "unsubscriptions", "unsubscription"},
+	{"watchList", "watch"},
 	{"peerTable", "peerConn", "peerBacklog"},
 	{"deliveries", "delivery"},
 	{"policyGate", "prompt"},

@@ -12,6 +12,7 @@ type timer struct {
 // timed is a table entry with an embedded timer.
 type timed interface {
 	state() *timer
+	marker
 	// timeout runs when the timer is due. The timer is stopped by then.
 	timeout()
 }
@@ -30,6 +31,7 @@ func (q *timerQueue) set(owner timed, due uint64) {
 	t := owner.state()
 	t.due = due
 	t.owner = owner
+	owner.mark()
 	if due != 0 {
 		q.items.Add(due, t.id, t)
 	}
@@ -49,6 +51,7 @@ func (q *timerQueue) fire(now uint64) {
 		q.items.Remove()
 		if isRunning(due, id, t) {
 			t.stopTimer()
+			t.owner.mark()
 			t.owner.timeout()
 		}
 	}

@@ -11,6 +11,7 @@ type unsubscriptions map[address.Address]*unsubscription
 
 // unsubscription is a request to end the subscription to one address.
 type unsubscription struct {
+	unmarked
 	id      uint64
 	node    *nodeConn
 	address address.Address

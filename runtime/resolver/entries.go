@@ -3,6 +3,7 @@ package resolver
 import (
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/names"
+	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
 // Entry is the cached result of a registry lookup for a remote entity. The result may be negative.
@@ -21,6 +22,11 @@ type entries struct {
 	runtimes       runtimes
 	newest, oldest uint32
 	removed        uint64 // count of removals; a removal invalidates every Hint, because numbers are reused
+
+	// The key of an entry's part grows each time that the entry moves to the front.
+	changes snapshot.List
+	keys    []uint64 // by number; 0 for an entry that is not linked; nil until the first record
+	lastKey uint64
 }
 
 // Hint remembers where the cache entry of an address was last found, so that a repeated send skips the search. A Hint
@@ -107,6 +113,7 @@ func (es *entries) use(number uint32, now uint8) {
 }
 
 func (es *entries) link(number uint32) {
+	es.rekey(number, true)
 	r := es.record(number)
 	r.newer = 0
 	r.older = es.newest
@@ -119,6 +126,7 @@ func (es *entries) link(number uint32) {
 }
 
 func (es *entries) unlink(number uint32) {
+	es.rekey(number, false)
 	r := es.record(number)
 	if r.newer != 0 {
 		es.record(r.newer).older = r.older
@@ -130,6 +138,24 @@ func (es *entries) unlink(number uint32) {
 	} else {
 		es.oldest = r.newer
 	}
+}
+
+// rekey marks the place in the order of use that an entry takes or leaves.
+func (es *entries) rekey(number uint32, linked bool) {
+	if es.keys == nil {
+		return
+	}
+	if int(number) == len(es.keys) {
+		es.keys = append(es.keys, 0)
+	}
+	key := es.keys[number]
+	es.keys[number] = 0
+	if linked {
+		es.lastKey++
+		key = es.lastKey
+		es.keys[number] = key
+	}
+	es.changes.Mark(key, number)
 }
 
 // runtimes interns runtime addresses as reference-counted numbers. There are far fewer runtimes than entities.

@@ -3,23 +3,35 @@ package resolver
 import (
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/order"
+	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
 // listeners is the set of addresses that have a listener in this runtime.
 type listeners struct {
-	at        map[address.Address]bool
-	buckets   [1024]uint32  // listeners per hash bucket; rules out most addresses without a map lookup
-	wildcards int           // number of wildcard listeners
-	last      listenerMatch // the last successful result of Listener
+	at        map[address.Address]uint64 // keys in records, which count the listeners from 1
+	buckets   [1024]uint32               // listeners per hash bucket; rules out most addresses without a map lookup
+	wildcards int                        // number of wildcard listeners
+	last      listenerMatch              // the last successful result of Listener
 
 	refused map[address.Address]bool // entities whose registration the registry refused
+
+	lastKey uint64
+	changes snapshot.List
 }
 
 // listenerMatch pairs a recipient address with the address of the listener that receives its messages.
 type listenerMatch struct{ to, listener address.Address }
 
 func (l *listeners) has(a address.Address) bool {
-	return l.buckets[a.Hash()%uint32(len(l.buckets))] > 0 && l.at[a]
+	return l.buckets[a.Hash()%uint32(len(l.buckets))] > 0 && l.at[a] != 0
+}
+
+func (l *listeners) older(a, b address.Address) bool { return l.at[a] < l.at[b] }
+
+func (l *listeners) mark(a address.Address) {
+	if l.changes.Tracked() { // the mark allocates a copy of a
+		l.changes.Mark(l.at[a], a)
+	}
 }
 
 // Listen records that this runtime has a listener at a.
@@ -27,10 +39,12 @@ func (r *Resolver) Listen(a address.Address) {
 	l := &r.local
 	r.last = decision{}
 	l.last = listenerMatch{}
-	if l.at[a] {
+	if l.at[a] != 0 {
 		return
 	}
-	l.at[a] = true
+	l.lastKey++
+	l.at[a] = l.lastKey
+	l.mark(a)
 	l.buckets[a.Hash()%uint32(len(l.buckets))]++
 	if a.IsWildcard() {
 		l.wildcards++
@@ -43,9 +57,10 @@ func (r *Resolver) Unlisten(a address.Address) {
 	r.last = decision{}
 	l.last = listenerMatch{}
 	r.sender = address.Address{}
-	if !l.at[a] {
+	if l.at[a] == 0 {
 		return
 	}
+	l.mark(a)
 	delete(l.at, a)
 	l.buckets[a.Hash()%uint32(len(l.buckets))]--
 	if a.IsWildcard() {
@@ -54,18 +69,22 @@ func (r *Resolver) Unlisten(a address.Address) {
 }
 
 // ListensAt reports whether this runtime has a listener at exactly a.
-func (r *Resolver) ListensAt(a address.Address) bool { return r.local.at[a] }
+func (r *Resolver) ListensAt(a address.Address) bool { return r.local.at[a] != 0 }
 
 // Listeners returns the number of listeners in this runtime.
 func (r *Resolver) Listeners() int { return len(r.local.at) }
 
 // Listening returns the addresses of all listeners, sorted.
-func (r *Resolver) Listening() []address.Address {
-	all := make([]address.Address, 0, len(r.local.at))
-	for a := range r.local.at {
+func (r *Resolver) Listening() []address.Address { return r.local.sorted(address.Address.Less) }
+
+func (l *listeners) sorted(less func(a, b address.Address) bool) []address.Address {
+	all := make([]address.Address, 0, len(l.at))
+	for a := range l.at {
 		all = append(all, a)
 	}
-	order.Sort(len(all), func(i, j int) bool { return all[i].Less(all[j]) }, func(i, j int) { all[i], all[j] = all[j], all[i] })
+	order.Sort(len(all), func(i, j int) bool { return less(all[i], all[j]) }, func(i, j int) {
+		all[i], all[j] = all[j], all[i]
+	})
 	return all
 }
 

@@ -3,6 +3,7 @@ package resolver
 import (
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/policy"
+	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
 // SetPolicy replaces the rules and discards the application's cached answers. A nil Set means no rules.
@@ -11,6 +12,7 @@ func (r *Resolver) SetPolicy(s *policy.Set) {
 	r.admitted = incomingDecision{}
 	r.rules = s
 	r.answers = nil
+	r.answerChanges = snapshot.List{}
 	r.policyChanges++
 }
 
@@ -58,8 +60,8 @@ func (r *Resolver) decide(q policy.Question, f policy.Facts) (d policy.Decision,
 	d = r.rules.Decide(q, &f)
 	if d == policy.Ask {
 		about := Inquiry{q, f.From, f.To, f.Peer}
-		for i := range r.answers {
-			if a := &r.answers[i]; a.about == about && (a.until == 0 || r.now < a.until) {
+		for _, a := range r.answers {
+			if a.about == about && (a.until == 0 || r.now < a.until) {
 				return a.decision, earlier(until, a.until)
 			}
 		}
@@ -93,28 +95,43 @@ type answer struct {
 	about    Inquiry
 	decision policy.Decision
 	until    uint64 // expiry time; 0 means until the rules change
+	key      uint64 // in records; 0 once the answer is removed
 }
 
 // Answer caches the application's decision. lasts is the decision's lifetime in ms; 0 means until the rules change. If
 // the cache is full, Answer evicts the oldest answer.
 func (r *Resolver) Answer(about Inquiry, d policy.Decision, lasts uint64) {
 	r.policyChanges++
-	a := answer{about: about, decision: d}
+	a := &answer{about: about, decision: d}
 	if lasts > 0 {
 		a.until = r.now + lasts
 	}
-	kept := r.answers[:0]
-	for _, other := range r.answers {
-		if other.about != about {
-			kept = append(kept, other)
-		}
+	replaced := 0
+	for replaced < len(r.answers) && r.answers[replaced].about != about {
+		replaced++
 	}
-	if len(kept) >= r.numbers.Answers {
-		kept = kept[1:]
+	if replaced < len(r.answers) {
+		r.removeAnswer(replaced)
+	} else if len(r.answers) >= r.numbers.Answers {
+		r.removeAnswer(0)
 	}
-	r.answers = append(kept, a)
+	r.addAnswer(a)
 	r.last = decision{}
 	r.admitted = incomingDecision{}
+}
+
+func (r *Resolver) addAnswer(a *answer) {
+	r.lastAnswer++
+	a.key = r.lastAnswer
+	r.answers = append(r.answers, a)
+	r.answerChanges.Mark(a.key, a)
+}
+
+func (r *Resolver) removeAnswer(i int) {
+	a := r.answers[i]
+	r.answerChanges.Mark(a.key, a)
+	a.key = 0
+	r.answers = append(r.answers[:i], r.answers[i+1:]...)
 }
 
 // incomingDecision caches the last policy decision about an incoming message.

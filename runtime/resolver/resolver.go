@@ -3,6 +3,7 @@ package resolver
 import (
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/policy"
+	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
 // Resolver holds the routing tables and makes routing decisions from them. Create one with New.
@@ -25,7 +26,9 @@ type Resolver struct {
 	wall          uint64 // local wall-clock time at wallAt
 	wallAt        uint64
 	admitted      incomingDecision
-	answers       []answer
+	answers       []*answer
+	answerChanges snapshot.List
+	lastAnswer    uint64 // key of the newest answer
 }
 
 // PeerStub describes the direct connection to a runtime.
@@ -40,7 +43,7 @@ func New(self address.Address, domains []string, direct bool, seed uint64, numbe
 	r := &Resolver{
 		self: self, numbers: numbers, direct: direct,
 		domains: map[string]bool{self.Domain(): true},
-		local:   listeners{at: map[address.Address]bool{}},
+		local:   listeners{at: map[address.Address]uint64{}},
 		entries: newEntries(seed),
 		nodes:   map[string]uint64{},
 		peers:   map[address.Address]PeerStub{},

@@ -14,11 +14,7 @@ func (r *Resolver) Snapshot(c *snapshot.Codec) {
 	c.Uint64(&r.wallAt)
 	c.Uint64(&r.policyChanges)
 	r.snapshotEntries(c)
-	snapshot.Slice(c, &r.answers, func(a *answer) {
-		a.about.Snapshot(c)
-		c.Byte((*uint8)(&a.decision))
-		c.Uint64(&a.until)
-	})
+	r.snapshotAnswers(c)
 	var peers []peerEntry
 	for runtime, p := range r.peers {
 		peers = append(peers, peerEntry{runtime, p})
@@ -32,6 +28,46 @@ func (r *Resolver) Snapshot(c *snapshot.Codec) {
 		c.Bool(&p.Live)
 		r.peers[p.runtime] = p.PeerStub
 	})
+	c.Cut()
+}
+
+func (r *Resolver) snapshotAnswers(c *snapshot.Codec) {
+	all := func() []*answer { return r.answers }
+	key := func(a *answer) uint64 { return a.key }
+	snapshot.Entries(c, &r.answerChanges, len(r.answers), all, key, func(a *answer) {
+		if c.Reading() {
+			a = &answer{}
+			r.addAnswer(a)
+		}
+		a.about.Snapshot(c)
+		c.Byte((*uint8)(&a.decision))
+		c.Uint64(&a.until)
+	})
+}
+
+// SnapshotListeners writes or reads the addresses of the listeners, oldest first.
+func (r *Resolver) SnapshotListeners(c *snapshot.Codec) {
+	l := &r.local
+	n, marked := c.BeginList(&l.changes, len(l.at))
+	var a address.Address
+	if c.Reading() {
+		for range n {
+			c.Address(&a)
+			r.Listen(a)
+		}
+	} else if n > 0 {
+		for _, a = range l.sorted(l.older) {
+			c.Part(l.at[a])
+			c.Address(&a)
+		}
+	}
+	for _, m := range marked {
+		c.Part(m.Key)
+		if a = m.Entry.(address.Address); l.at[a] == m.Key {
+			c.Address(&a)
+		}
+	}
+	c.Cut()
 }
 
 // Snapshot writes or reads the inquiry.
@@ -50,25 +86,49 @@ type peerEntry struct {
 // snapshotEntries writes or reads the cache entries from least to most recently used, which preserves their order.
 func (r *Resolver) snapshotEntries(c *snapshot.Codec) {
 	es := &r.entries
+	n, marked := c.BeginList(&es.changes, es.names.Len())
+	if c.Recording() && es.keys == nil {
+		es.keys = make([]uint64, es.names.Last()+1)
+	}
 	number := es.oldest
-	for n := c.Length(es.names.Len()); n > 0; n-- {
-		var entity address.Address
-		var e Entry
-		var used uint8
+	for range n {
+		if c.Recording() {
+			es.lastKey++
+			es.keys[number] = es.lastKey
+			c.Part(es.lastKey)
+		}
+		r.snapshotEntry(c, number)
 		if !c.Reading() {
-			entity = address.MustParse(es.names.Name(number))
-			e = es.get(number)
-			used = es.record(number).used
 			number = es.record(number).newer
 		}
-		c.Address(&entity)
-		c.Address(&e.Runtime)
-		c.Bool(&e.Sessions)
-		c.Uint64(&e.Code)
-		c.Uint64(&e.Until)
-		c.Byte(&used)
-		if c.Reading() && !entity.IsZero() {
-			es.put(entity, e, used, r.numbers.Entries)
+	}
+	for _, m := range marked {
+		c.Part(m.Key)
+		if number := m.Entry.(uint32); es.keys[number] == m.Key {
+			r.snapshotEntry(c, number)
 		}
+	}
+	c.Cut()
+}
+
+// snapshotEntry writes the entry with that number, or reads and adds one.
+func (r *Resolver) snapshotEntry(c *snapshot.Codec, number uint32) {
+	es := &r.entries
+	var entity address.Address
+	var e Entry
+	var used uint8
+	if !c.Reading() {
+		entity = address.MustParse(es.names.Name(number))
+		e = es.get(number)
+		used = es.record(number).used
+	}
+	c.Address(&entity)
+	c.Address(&e.Runtime)
+	c.Bool(&e.Sessions)
+	c.Uint64(&e.Code)
+	c.Uint64(&e.Until)
+	c.Byte(&used)
+	if c.Reading() && !entity.IsZero() {
+		es.put(entity, e, used, r.numbers.Entries)
 	}
 }

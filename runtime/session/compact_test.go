@@ -13,6 +13,7 @@ func TestOldSessionsOfAbsentPeersAreLimited(t *testing.T) {
 		p := newPair(t)
 		s := p.sides[0]
 		s.numbers.Compact()
+		s.numbers.Small()
 		post := func(msg uint64, lane string) {
 			s.Advance(p.now)
 			x := address.MustParse("hyperty://d/x")

@@ -115,6 +115,7 @@ func (b *windowPool) reclaim(t *Table) {
 }
 
 func (b *windowPool) resize(t *Table, s *Session, extra int) {
+	t.mark(s.peer)
 	b.growthOf(s).extra = extra
 	if b.direction == sending {
 		s.out.limits.windowChanged()

@@ -3,6 +3,7 @@ package session
 import (
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
+	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
 func (r *relay) forgetHandles() {
@@ -11,6 +12,7 @@ func (r *relay) forgetHandles() {
 	r.out = map[address.Address]uint64{}
 	r.named = nil
 	r.in = nil
+	r.namedChanges, r.inChanges = snapshot.List{}, snapshot.List{}
 	r.free = fifo[uint64]{}
 }
 
@@ -33,7 +35,7 @@ func (t *Table) grantHandles(stub, highest uint64) {
 func (r *relay) freeHandle(t *Table, url address.Address) {
 	if h, ok := r.out[url]; ok && r.inProcess {
 		delete(r.out, url)
-		r.named[h] = address.Address{}
+		setHandle(&r.named, &r.namedChanges, h, address.Address{})
 		r.free.add(h)
 		t.act(&Name{Stub: r.stub, Handle: h})
 	}
@@ -86,7 +88,7 @@ func (r *relay) handle(t *Table, url address.Address) uint64 {
 		delete(r.out, r.named[h])
 	}
 	r.out[url] = h
-	setHandle(&r.named, h, url)
+	setHandle(&r.named, &r.namedChanges, h, url)
 	t.act(&Name{Stub: r.stub, Handle: h, Peer: url})
 	return h
 }
@@ -102,13 +104,34 @@ func (t *Table) HandleNamed(stub, handle uint64, url address.Address) {
 		t.dropped++
 		url = address.Address{}
 	}
-	setHandle(&t.relay(stub).in, handle, url)
+	r := t.relay(stub)
+	setHandle(&r.in, &r.inChanges, handle, url)
 }
 
 // setHandle stores url at index handle, and grows the table if necessary.
-func setHandle(table *[]address.Address, handle uint64, url address.Address) {
-	for uint64(len(*table)) <= handle {
-		*table = append(*table, address.Address{})
+func setHandle(table *[]address.Address, changes *snapshot.List, handle uint64, url address.Address) {
+	for h := min(handle, uint64(len(*table))); h <= handle; h++ {
+		if h == uint64(len(*table)) {
+			*table = append(*table, address.Address{})
+		}
+		changes.Mark(h+1, nil)
 	}
 	(*table)[handle] = url
+}
+
+// snapshotHandles writes or reads a table of handles. The key of a handle's part is the handle plus 1.
+func snapshotHandles(c *snapshot.Codec, table *[]address.Address, changes *snapshot.List) {
+	n, marked := c.BeginList(changes, len(*table))
+	if c.Reading() {
+		*table = make([]address.Address, n)
+	}
+	for h := range n {
+		c.Part(uint64(h) + 1)
+		c.Address(&(*table)[h])
+	}
+	for _, m := range marked {
+		c.Part(m.Key)
+		c.Address(&(*table)[m.Key-1])
+	}
+	c.Cut()
 }

@@ -32,6 +32,7 @@ func (p *peer) removeForgotten(t *Table) {
 	}
 	t.server.count(p, -1)
 	p.sessions = kept
+	t.mark(p)
 	t.server.count(p, 1)
 	p.lanes = nil
 	t.forgetIfUnused(p)
@@ -79,6 +80,7 @@ func (t *Table) discountGap(now uint64) {
 		return
 	}
 	excess := now - t.now - longestGap
+	t.discounted += excess
 	for _, s := range t.sessions.Values() {
 		s.lastUse += excess
 	}
@@ -89,38 +91,47 @@ func (t *Table) sweep() {
 	t.sweepDue = false
 	t.admission.added = 0
 	var unused []*Session
-	for _, p := range t.inOrder() {
+	for _, p := range t.sortedPeers() {
 		for _, s := range p.sessions {
 			if s.longUnused(t) {
 				unused = append(unused, s)
 			} else if s.settled() && t.now >= s.lastUse+shrinkAfter {
+				t.mark(p)
 				s.out.shrink(t)
 				s.dropPartial(t)
 			}
 		}
 	}
 	t.forget(unused)
-	t.limitDormant()
+	t.limitDormant(t.numbers.Dormant, 0)
+	if lanes := t.dormantLanes(); lanes < t.numbers.Dormant {
+		t.limitDormant(lanes, 2*lanes)
+	}
 }
 
 // retryTime is how long, in ms, an absent peer may still be retrying messages with the default deadline.
 const retryTime = 60_000
 
-// tooManyDormant reports whether n exceeds Numbers.Dormant. A server applies that limit in forgetDeparted.
-func (t *Table) tooManyDormant(n int) bool { return !t.server.enabled && n > t.numbers.Dormant }
+// dormantLanes returns the limit on the dormant sessions of all peers that take ever new lanes.
+func (t *Table) dormantLanes() int { return min(t.numbers.Dormant, t.numbers.DormantLanes) }
 
-// limitDormant forgets the oldest dormant sessions beyond Numbers.Dormant.
-func (t *Table) limitDormant() {
+// tooManyDormant reports whether n exceeds a limit on dormant sessions. A server applies its limit in forgetDeparted.
+func (t *Table) tooManyDormant(n int) bool { return !t.server.enabled && n > t.dormantLanes() }
+
+// limitDormant forgets the oldest dormant sessions beyond limit, among the peers with more than lanes sessions.
+func (t *Table) limitDormant(limit, lanes int) {
 	if !t.tooManyDormant(t.sessions.Len()) {
 		return
 	}
 	var dormant []*Session
 	for _, s := range t.sessions.Values() {
-		if t.dormant(s) && !s.awaited() && len(s.peer.channels) == 0 {
+		if len(s.peer.sessions) > lanes && t.dormant(s) && !s.awaited() && len(s.peer.channels) == 0 {
 			dormant = append(dormant, s)
 		}
 	}
-	t.forgetOldest(dormant, max(len(dormant)-t.numbers.Dormant, 0))
+	if len(dormant) > limit {
+		t.forgetOldest(dormant, len(dormant)-limit)
+	}
 }
 
 // dormant reports whether the peer has left, or has not used the session for long.
@@ -129,7 +140,7 @@ func (t *Table) dormant(s *Session) bool {
 	switch {
 	case p.absent:
 		return t.now >= max(s.lastUse, p.absentSince)+retryTime
-	case len(p.sessions) > 2*t.numbers.Dormant: // it takes ever new lanes, and probes before it uses an old one
+	case len(p.sessions) > 2*t.dormantLanes(): // it takes ever new lanes, and probes before it uses an old one
 		return t.now >= s.lastUse+probeAfterIdle+retryTime
 	}
 	return t.now >= s.lastUse+shrinkAfter && !p.watched() // its departure may have gone unreported

@@ -59,6 +59,7 @@ func (m *message) expire(t *Table) {
 	if m.settled || m.at > t.now {
 		return
 	}
+	t.mark(m.session.peer)
 	slid := m.slide(t)
 	if slid {
 		return

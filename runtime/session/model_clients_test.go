@@ -15,6 +15,7 @@ import (
 
 // A clientWorld is a backend and its clients behind a relay that takes no time. The backend answers every message.
 type clientWorld struct {
+	recorder recorder // of the backend
 	t        *testing.T
 	now      uint64
 	backend  *Table
@@ -101,6 +102,11 @@ func (c *clientWorld) run(table *Table) {
 			case *StreamReset, *Gap:
 				c.resets[table]++
 			}
+		}
+	}
+	if table == c.backend {
+		if err := c.recorder.check(table); err != nil {
+			c.t.Fatal(err)
 		}
 	}
 	for _, deliver := range later {

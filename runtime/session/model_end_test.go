@@ -17,6 +17,7 @@ const (
 
 // modelEnd is a table with its body: it keeps payload as (message, offset, length) and logs what its application sees.
 type modelEnd struct {
+	recorder  recorder
 	w         modelWorld
 	side      int
 	url       address.Address
@@ -177,8 +178,12 @@ func (e *modelEnd) run() {
 		for _, a := range e.table.Actions() {
 			e.do(a)
 		}
+		if err := e.recorder.check(e.table); err != nil {
+			e.w.fail("side %d: %v", e.side, err)
+		}
 		if e.side == 0 { // these walks are too short for compaction to start by itself
 			for _, s := range e.table.sessions.Values() {
+				e.table.mark(s.peer)
 				s.out.chunks.compact(s.out.seen, 0)
 				s.in.flows.trim(s.in.done())
 				s.in.flows.compact(s.in.pending.list(), 0)

@@ -52,20 +52,27 @@ type Numbers struct {
 	PeerWindow    int // limit on one base window plus the growth of all windows with one peer, per direction
 	RuntimeWindow int // limit on the growth of all windows together, per direction
 	Dormant       int // settled sessions that are kept for peers that left
+	DormantLanes  int // the same for the peers that have more than twice as many sessions
 	Unindexed     int // sessions with one peer up to which each step visits them all; see laneIndex
 }
 
-// Compact lowers the limits on memory and on the size of a snapshot.
+// Compact suits a host that stores its state after most steps. A record has all sessions with each peer that has
+// changed, so Compact lowers the limits for one peer.
 func (n *Numbers) Compact() {
 	n.PeerWindow = 4 << 20
-	n.RuntimeWindow = 4 << 20
-	n.Sessions = 10_000
 	n.PeerSessions = 2500
-	n.Dormant = 64
+	n.DormantLanes = 64
 	// A host that stores its state after most steps would have to store it again for a delayed acknowledgement.
 	n.AckPause = 0
 	n.AckStream = 0
 	n.AckLater = 0
+}
+
+// Small lowers the limits on the whole state, for a host that has little memory and reads all of it at each wake.
+func (n *Numbers) Small() {
+	n.RuntimeWindow = 4 << 20
+	n.Sessions = 10_000
+	n.Dormant = 64
 }
 
 // DefaultNumbers returns the default timers and limits.
@@ -83,7 +90,7 @@ func DefaultNumbers() Numbers {
 		LeastFlight: 32 << 10, MostFlight: 768 << 10,
 		Largest:    16 << 20,
 		QueueBytes: 4 << 20, QueueLength: 16_384, Flows: 64, Channels: 2,
-		Sessions: 200_000, PeerSessions: 10_000, Dormant: 10_000,
+		Sessions: 200_000, PeerSessions: 10_000, Dormant: 10_000, DormantLanes: 10_000,
 		PeerWindow: 16 << 20, RuntimeWindow: 64 << 20, Unindexed: 16,
 	}
 }

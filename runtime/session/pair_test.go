@@ -11,17 +11,18 @@ import (
 
 // A pair is two tables joined by a relay and, once opened, a data channel, in virtual time.
 type pair struct {
-	t     *testing.T
-	now   uint64
-	sides [2]*Table
-	urls  [2]address.Address
-	wakes [2]uint64
-	mail  []letter
-	named [2]map[uint64]address.Address // by side and handle: what the sender means
-	delay map[uint64]uint64             // by stub
-	dead  map[uint64]bool               // by stub: frames vanish
-	rate  float64                       // bytes per ms in each direction; 0: unlimited
-	busy  [2]float64                    // until when each side's link is sending
+	recorders [2]recorder
+	t         *testing.T
+	now       uint64
+	sides     [2]*Table
+	urls      [2]address.Address
+	wakes     [2]uint64
+	mail      []letter
+	named     [2]map[uint64]address.Address // by side and handle: what the sender means
+	delay     map[uint64]uint64             // by stub
+	dead      map[uint64]bool               // by stub: frames vanish
+	rate      float64                       // bytes per ms in each direction; 0: unlimited
+	busy      [2]float64                    // until when each side's link is sending
 
 	forbidden map[uint64]bool // by stub: the node returns all frames
 
@@ -91,6 +92,9 @@ func (p *pair) run(i int) {
 	s := p.sides[i]
 	for {
 		s.Flush()
+		if err := p.recorders[i].check(s); err != nil {
+			p.t.Fatalf("side %d: %v", i, err)
+		}
 		again := false
 		for _, a := range s.Actions() {
 			if p.observe != nil {

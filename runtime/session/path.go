@@ -115,6 +115,7 @@ func (t *Table) ChannelGone(stub uint64, reason string) {
 // whether it is still trying how many to use.
 func (t *Table) ChannelParallel(stub uint64, parallel, trying bool) {
 	if pt := t.channels[stub]; pt != nil {
+		t.mark(pt.peer)
 		pt.flight.parallel = parallel
 		pt.flight.trying = trying
 	}

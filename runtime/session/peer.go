@@ -55,6 +55,7 @@ func (t *Table) findOrAddPeer(url address.Address) *peer {
 		p = &peer{id: t.id(), url: url}
 		t.peers[url] = p
 	}
+	t.mark(p)
 	return p
 }
 
@@ -259,6 +260,7 @@ func (p *peer) decides(t *Table) bool { return t.self.Less(p.url) }
 
 // prepare runs the peer's timers and chooses its sessions' paths. Flush calls it before sending chunks.
 func (p *peer) prepare(t *Table) {
+	t.mark(p)
 	for _, s := range p.active() {
 		s.tx.checkRTO(t)
 	}

@@ -24,6 +24,8 @@ type relay struct {
 	in          []address.Address          // URLs by incoming handle, which the node defines
 	inProcess   bool                       // see Table.Serve
 	free        fifo[uint64]               // outgoing handles of forgotten peers, if inProcess
+
+	namedChanges, inChanges snapshot.List
 }
 
 func (t *Table) relay(stub uint64) *relay {
@@ -123,7 +125,7 @@ func (t *Table) RelayGone(stub uint64) {
 	}
 }
 
-// behind returns the peers that have a path through the stub's relay, in the order of their creation.
+// behind returns the peers that have a path through the stub's relay, in the order of their creation, and marks them.
 func (t *Table) behind(stub uint64) []*peer {
 	var all []*peer
 	for _, p := range t.peers {
@@ -132,7 +134,7 @@ func (t *Table) behind(stub uint64) []*peer {
 		}
 	}
 	sortByID(all)
-	return all
+	return t.markAll(all)
 }
 
 // Blocked reports that the write buffer of a relay or a data channel is full, or that it has room again.
@@ -257,8 +259,8 @@ func (r *relay) snapshot(c *snapshot.Codec) {
 	if c.Since(17) {
 		r.waiting.snapshot(c)
 	}
-	snapshot.Slice(c, &r.named, c.Address)
-	snapshot.Slice(c, &r.in, c.Address)
+	snapshotHandles(c, &r.named, &r.namedChanges)
+	snapshotHandles(c, &r.in, &r.inChanges)
 	if c.Reading() {
 		r.out = map[address.Address]uint64{}
 		for h, a := range r.named {

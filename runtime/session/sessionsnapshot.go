@@ -19,7 +19,9 @@ func (t *Table) snapshotSession(c *snapshot.Codec, s *Session) {
 	if c.Reading() {
 		s.connectParts()
 	}
-	c.Uint64(&s.lastUse)
+	lastUse := s.lastUse - t.discounted // so that a gap does not change the part of every peer
+	c.Uint64(&lastUse)
+	s.lastUse = lastUse + t.discounted
 	skipTurnCount(c)
 	for _, v := range []*uint64{
 		&hs.inc, &hs.helloAt, &out.base, &out.next, &out.seen, &tx.rto, &tx.rtoAt, &hs.pinc,

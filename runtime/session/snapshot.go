@@ -29,6 +29,7 @@ func (t *Table) Snapshot(c *snapshot.Codec) {
 	if c.Since(18) {
 		c.Int(&t.admission.added)
 		c.Uint64(&t.admission.nextSearch)
+		c.Uint64(&t.discounted)
 	}
 	snapshot.Slice(c, &t.relays, func(r **relay) {
 		if c.Reading() {
@@ -36,12 +37,11 @@ func (t *Table) Snapshot(c *snapshot.Codec) {
 		}
 		(*r).snapshot(c)
 	})
-	peers := t.inOrder()
-	snapshot.Slice(c, &peers, func(p **peer) {
+	snapshot.Entries(c, &t.changes, len(t.peers), t.sortedPeers, t.peerKey, func(p *peer) {
 		if c.Reading() {
-			*p = &peer{}
+			p = &peer{}
 		}
-		t.snapshotPeer(c, *p)
+		t.snapshotPeer(c, p)
 	})
 	for _, p := range t.snapshotPeerList(c, t.parked) {
 		t.park(p)
@@ -51,6 +51,24 @@ func (t *Table) Snapshot(c *snapshot.Codec) {
 			r.snapshotWaiting(c, t)
 		}
 	}
+}
+
+// mark notes that the peer may differ from the last record. A peer is marked when Flush visits it, so code that
+// schedules a peer needs no mark. Nor does code that gets the peer from findOrAddPeer, inOrder or behind.
+func (t *Table) mark(p *peer) { t.changes.Mark(p.id, p) }
+
+func (t *Table) markAll(peers []*peer) []*peer {
+	for _, p := range peers {
+		t.mark(p)
+	}
+	return peers
+}
+
+func (t *Table) peerKey(p *peer) uint64 {
+	if t.peers[p.url] != p {
+		return 0
+	}
+	return p.id
 }
 
 // snapshotPeerList writes references to peers, or returns those that it reads.

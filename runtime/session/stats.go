@@ -19,7 +19,7 @@ type Stats struct {
 
 // Stats returns the statistics of all sessions, with the peers in the order of their creation.
 func (t *Table) Stats() (list []Stats) {
-	for _, p := range t.inOrder() {
+	for _, p := range t.sortedPeers() {
 		for _, s := range p.sessions {
 			list = append(list, s.stats(t))
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/order"
 	"github.com/hyroute/hyroute/runtime/pool"
 	"github.com/hyroute/hyroute/runtime/random"
+	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
 // CarrierSet is a bit set of the kinds of path that a session may use.
@@ -58,8 +59,10 @@ type Table struct {
 	actions    []Action
 	returned   []Action // the slice that Actions returned last, kept for reuse
 
-	socketMovedAt uint64 // see SocketMoved
-	relayOnly     bool   // see SetRelayOnly
+	socketMovedAt uint64        // see SocketMoved
+	relayOnly     bool          // see SetRelayOnly
+	discounted    uint64        // total time that discountGap has added to each session's last use
+	changes       snapshot.List // of peers; see mark
 	admission     admission
 	server        serverState
 
@@ -97,6 +100,13 @@ func New(self address.Address, wall uint64, source *random.Source, numbers Numbe
 		channels: map[uint64]*path{},
 		windows:  [2]windowPool{{direction: sending}, {direction: receiving}},
 	}
+}
+
+// SetTotals replaces the limits that Numbers.Small lowers by those of n. Call it before Restored.
+func (t *Table) SetTotals(n *Numbers) {
+	t.numbers.RuntimeWindow = n.RuntimeWindow
+	t.numbers.Sessions = n.Sessions
+	t.numbers.Dormant = n.Dormant
 }
 
 // Acted reports whether Actions would return any action.
@@ -150,7 +160,11 @@ func (t *Table) Advance(now uint64) {
 	}
 }
 
-func (t *Table) inOrder() []*peer {
+// inOrder returns all peers in the order of their creation, and marks them.
+func (t *Table) inOrder() []*peer { return t.markAll(t.sortedPeers()) }
+
+// sortedPeers is inOrder for a caller that changes no peer, or marks those that it changes.
+func (t *Table) sortedPeers() []*peer {
 	all := make([]*peer, 0, len(t.peers))
 	for _, p := range t.peers {
 		all = append(all, p)

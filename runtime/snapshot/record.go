@@ -1,53 +1,112 @@
 package snapshot
 
-import (
-	"errors"
-
-	"github.com/hyroute/hyroute/runtime/order"
-)
-
+// A snapshot can be cut into parts: one for each entry of a List, and one for the fields between two cuts. A record
+// holds the parts that have changed. The latest parts, in the order of their places, are the snapshot byte for byte.
+// Joining therefore needs no knowledge of the snapshot's format.
+//
+//	record = 0x00 whole previous size *part checksum ; whole: 1 if the record has all parts, else 0
+//	part   = size section key bytes                  ; without bytes, the part was removed
+//
+// previous is the checksum of the record before. A size has 4 bytes, and counts the parts or the rest of a part.
 const (
 	sizeBytes  = 4
+	wholeAt    = 1
 	previousAt = 2
 	headerSize = previousAt + sealSize + sizeBytes
 )
 
-// A Series writes the records of one state, each of which follows the one before. The zero value has written none.
-type Series struct {
-	last [sealSize]byte // checksum of the last record
+// A place is the position of a part in the snapshot.
+type place struct {
+	section uint64 // number of cuts before the part
+	key     uint64 // of a list's entry; 0 for the fields at the start of a section
 }
 
-// Begin returns a codec that writes the next record into buffer.
-func (s *Series) Begin(buffer []byte, whole bool) *Codec {
-	c := &Codec{b: append(buffer[:0], 0), recording: true, whole: whole}
-	c.Bool(&whole)
+// A Series writes the records of one state. It keeps a copy of each part, and leaves out those that are unchanged, so a
+// needless mark costs no bytes. The zero value has written no record.
+type Series struct {
+	last  [sealSize]byte // checksum of the last record
+	base  []byte         // the parts of the last whole record
+	parts Parts          // base and the changes since; empty until a record of changes needs it
+
+	// The following fields describe the record that is being written.
+	whole      bool
+	incomplete bool // a list does not know its changes
+	place      place
+	partAt     int // where the current part begins
+	bytesAt    int // where its bytes begin
+}
+
+// Record returns the next record of the state that write writes, and reuses buffer if it is large enough. The record is
+// whole if all is set, if it is the first one, or if a List does not know its changes.
+func (s *Series) Record(buffer []byte, all bool, write func(*Codec)) []byte {
+	s.whole = all || s.base == nil
+	s.incomplete = false
+	if s.whole {
+		s.parts = Parts{}
+	} else if s.parts.latest == nil {
+		s.parts.latest = map[place][]byte{}
+		s.parts.update(s.base)
+	}
+	c := &Codec{b: append(buffer[:0], 0), series: s}
+	c.Bool(&s.whole)
 	c.b = append(c.b, s.last[:]...)
 	c.b = append(c.b, 0, 0, 0, 0)
-	c.Part(0)
-	return c
-}
-
-// End returns the record that c has written.
-func (s *Series) End(c *Codec) []byte {
-	putSize(c.b, c.partAt)
+	s.beginPart(c, place{})
+	write(c)
+	s.endPart(c)
+	if s.incomplete {
+		return s.Record(c.b, true, write)
+	}
+	if s.whole {
+		s.base = append(s.base[:0], c.b[headerSize:]...)
+	}
 	putSize(c.b, headerSize)
 	record := Seal(c.b)
 	copy(s.last[:], record[len(c.b):])
 	return record
 }
 
-// Part begins an entry of a list. Keys are above 0, and ascend in the order of the list.
-func (c *Codec) Part(key uint64) {
-	if !c.recording {
+func (s *Series) beginPart(c *Codec, at place) {
+	s.place = at
+	s.partAt = len(c.b)
+	c.b = append(c.b, 0, 0, 0, 0)
+	c.Uint64(&s.place.section)
+	c.Uint64(&s.place.key)
+	s.bytesAt = len(c.b)
+}
+
+// endPart completes the current part, or takes it back if the earlier records have the same bytes.
+func (s *Series) endPart(c *Codec) {
+	bytes := c.b[s.bytesAt:]
+	before := s.parts.latest[s.place]
+	if string(bytes) == string(before) {
+		c.b = c.b[:s.partAt]
 		return
 	}
-	if c.partAt != 0 {
-		putSize(c.b, c.partAt)
+	putSize(c.b, s.partAt+sizeBytes)
+	if !s.whole {
+		s.parts.set(s.place, append(before[:0], bytes...))
 	}
-	c.b = append(c.b, 0, 0, 0, 0)
-	c.partAt = len(c.b)
-	c.Uint64(&c.section)
-	c.Uint64(&key)
+}
+
+// Recording reports whether the codec writes a record.
+func (c *Codec) Recording() bool { return c.series != nil }
+
+// Cut begins a new section. Fields that may be large need a section apart from those that change often. The number of
+// cuts must not change between two records, unless a new List comes with them.
+func (c *Codec) Cut() {
+	if s := c.series; s != nil {
+		s.endPart(c)
+		s.beginPart(c, place{section: s.place.section + 1})
+	}
+}
+
+// Part begins an entry of a list. Keys are above 0, and ascend in the order of the list.
+func (c *Codec) Part(key uint64) {
+	if s := c.series; s != nil {
+		s.endPart(c)
+		s.beginPart(c, place{s.place.section, key})
+	}
 }
 
 // putSize stores the length of b[at:] in the bytes before it.
@@ -55,83 +114,4 @@ func putSize(b []byte, at int) {
 	for i := range sizeBytes {
 		b[at-sizeBytes+i] = byte((len(b) - at) >> (8 * i))
 	}
-}
-
-// sizeAt returns the size that putSize stored before b[at:].
-func sizeAt(b []byte, at int) (size uint64) {
-	for i := range sizeBytes {
-		size |= uint64(b[at-sizeBytes+i]) << (8 * i)
-	}
-	return size
-}
-
-type part struct {
-	section, key uint64
-	position     int // in the series
-	bytes        []byte
-}
-
-var (
-	errCutRecord = errors.New("snapshot: a record is cut short")
-	errNotWhole  = errors.New("snapshot: the first record is not whole")
-	errGap       = errors.New("snapshot: a record is missing or out of order")
-)
-
-// Open returns the contents of a sealed snapshot, or of the snapshot that a series of records stands for.
-func Open(b []byte) ([]byte, error) {
-	if len(b) == 0 || b[0] != 0 {
-		return Unseal(b)
-	}
-	var parts []part
-	var last []byte
-	for len(b) > 0 {
-		if len(b) < headerSize || sizeAt(b, headerSize)+headerSize+sealSize > uint64(len(b)) {
-			return nil, errCutRecord
-		}
-		end := int(sizeAt(b, headerSize)) + headerSize + sealSize
-		record, err := Unseal(b[:end])
-		switch {
-		case err != nil:
-			return nil, err
-		case last != nil && string(last) != string(record[previousAt:][:sealSize]):
-			return nil, errGap
-		case record[1] == 1:
-			parts = parts[:0]
-		case last == nil:
-			return nil, errNotWhole
-		}
-		last = b[len(record):end]
-		b = b[end:]
-		for rest := record[headerSize:]; len(rest) > 0; {
-			if len(rest) < sizeBytes || sizeAt(rest, sizeBytes)+sizeBytes > uint64(len(rest)) {
-				return nil, errCutRecord
-			}
-			end := int(sizeAt(rest, sizeBytes)) + sizeBytes
-			c := Codec{b: rest[sizeBytes:end], reading: true}
-			p := part{position: len(parts)}
-			c.Uint64(&p.section)
-			c.Uint64(&p.key)
-			p.bytes = c.b
-			parts = append(parts, p)
-			rest = rest[end:]
-		}
-	}
-	return join(parts), nil
-}
-
-// join concatenates the latest part of each key, in the order of the keys.
-func join(parts []part) (joined []byte) {
-	order.Sort(len(parts), func(i, j int) bool {
-		a, b := &parts[i], &parts[j]
-		if a.section != b.section {
-			return a.section < b.section
-		}
-		return a.key < b.key || a.key == b.key && a.position < b.position
-	}, func(i, j int) { parts[i], parts[j] = parts[j], parts[i] })
-	for i := range parts {
-		if i+1 == len(parts) || parts[i+1].key != parts[i].key || parts[i+1].section != parts[i].section {
-			joined = append(joined, parts[i].bytes...)
-		}
-	}
-	return joined
 }

@@ -12,10 +12,7 @@ type Codec struct {
 	reading bool
 	err     error
 	version uint64
-
-	recording, whole bool // see Series
-	section          uint64
-	partAt           int
+	series  *Series // nil unless the codec writes a record
 }
 
 // Version writes or reads the format version, which Since then refers to.

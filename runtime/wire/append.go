@@ -49,6 +49,6 @@ func AppendOpen(b []byte, c engine.Config) []byte {
 }
 
 func (f *fields) open(c *engine.Config) {
-	f.line("open", "runtime wall seed domains direct quiet entries compact",
-		&c.Runtime, &c.Wall, (*bits)(&c.Seed), &c.Domains, &c.Direct, &c.Quiet, &c.Entries, &c.Compact)
+	f.line("open", "runtime wall seed domains direct quiet entries compact resident",
+		&c.Runtime, &c.Wall, (*bits)(&c.Seed), &c.Domains, &c.Direct, &c.Quiet, &c.Entries, &c.Compact, &c.Resident)
 }

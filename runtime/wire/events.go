@@ -57,7 +57,8 @@ func (f *fields) event(e engine.Event) {
 	case *engine.ExplanationAsked:
 		f.line("explanation-asked", "job from to wish", &e.Job, &e.From, &e.To, &e.Wish)
 	case *engine.Restored:
-		f.line("restored", "wall seed domains direct quiet", &e.Wall, (*bits)(&e.Seed), &e.Domains, &e.Direct, &e.Quiet)
+		f.line("restored", "wall seed domains direct quiet resident",
+			&e.Wall, (*bits)(&e.Seed), &e.Domains, &e.Direct, &e.Quiet, &e.Resident)
 	case *engine.PolicyGiven:
 		f.line("policy-given", "job rules", &e.Job, &e.Rules)
 	case *engine.ApplicationAnswered:

@@ -21,7 +21,7 @@ var keep = flag.String("keep", "../regress", "where TestSeeds keeps the plans th
 const shrinkTries = 400
 
 // TestSeeds plays worlds. Each is played twice, the second time with every machine restored from snapshot and journal now
-// and then, and must give the same trace.
+// and then, and must give the same trace. The machines' records must add up to their snapshots.
 func TestSeeds(t *testing.T) {
 	tier.Integration(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // worlds are small and short: to collect takes longer than to play
@@ -57,38 +57,38 @@ func TestSeeds(t *testing.T) {
 
 func playSeed(t *testing.T, seed uint64) Result {
 	p := Generate(seed)
-	r := Run(p, Linked(), nil)
-	if r.Failure == nil {
-		again := Linked()
-		again.Every = 97
-		s := Run(p, again, nil)
-		switch {
-		case s.Failure != nil:
-			r.Failure = s.Failure
-		case s.Hash != r.Hash:
-			r.Failure = &Failure{Rule: "same-in-same-out", Text: "two runs of this plan, the second with restored machines, give different traces"}
-		}
-	}
+	r := playAllWays(p)
 	if r.Failure != nil {
 		blame(t, p, r.Failure)
 	}
 	return r
 }
 
-// broken is the promise that a plan breaks, or none.
-func broken(p *Plan) *Failure {
-	r := Run(p, Linked(), nil)
+// compactShare divides the seeds, and gives the number of plans that are also played with compact cores.
+const compactShare = 8
+
+// playAllWays returns the result of a plan's first run, with the first failure of any run.
+func playAllWays(p *Plan) Result {
+	r := Run(p, recording(1, false), nil)
 	if r.Failure != nil {
-		return r.Failure
+		return r
 	}
-	again := Linked()
+	again := recording(7, false)
 	again.Every = 97
 	s := Run(p, again, nil)
-	if s.Failure == nil && s.Hash != r.Hash {
-		return &Failure{Rule: "same-in-same-out", Text: "two runs of this plan, the second with restored machines, give different traces"}
+	switch {
+	case s.Failure != nil:
+		r.Failure = s.Failure
+	case s.Hash != r.Hash:
+		r.Failure = &Failure{Rule: "same-in-same-out", Text: "two runs of this plan, the second with restored machines, give different traces"}
+	case p.Seed%compactShare == 0:
+		r.Failure = Run(p, recording(1, true), nil).Failure
 	}
-	return s.Failure
+	return r
 }
+
+// broken is the promise that a plan breaks, or none.
+func broken(p *Plan) *Failure { return playAllWays(p).Failure }
 
 // blame shrinks a failing plan, keeps it, and shows the end of its trace.
 func blame(t *testing.T, p *Plan, f *Failure) {

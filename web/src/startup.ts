@@ -205,7 +205,7 @@ class Startup {
 
   async #startCore(client: Client, instance: Promise<Door>): Promise<void> {
     const { act, home, RTCPeerConnection } = client.options;
-    const sink = this.#options.trace;
+    const { store, trace: sink } = this.#options;
     const life = {
       wall: act?.wall ?? Date.now(),
       seed: hex(crypto.getRandomValues(new Uint8Array(8))),
@@ -213,15 +213,17 @@ class Startup {
       direct: RTCPeerConnection !== undefined,
       quiet: !sink,
     };
+    // A store with transactions is that of a Durable Object, which reads its whole state at each wake.
+    const resident = !!store && !store.begin;
     try {
       const [door] = await Promise.all([instance, act?.begin?.()]);
       const trace = sink && lines(sink);
       this.#module = door.module;
       act?.begun();
       const restored = act?.revive(door);
-      const first = restored?.[2] ? undefined : ({ verb: "restored", ...life } as const);
+      const first = restored?.[2] ? undefined : ({ verb: "restored", ...life, resident } as const);
       if (restored) return client.run(...restored, trace, first, act?.former?.now);
-      const line = encodeOpen({ runtime: home.url, ...life, compact: !!this.#options.store });
+      const line = encodeOpen({ runtime: home.url, ...life, compact: !!store, resident });
       const [machine, effects] = Machine.open(door, line);
       client.run(machine, line, effects, trace);
     } catch (cause) {

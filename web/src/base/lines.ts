@@ -13,6 +13,7 @@ export interface OpenLine {
   direct?: boolean;
   quiet?: boolean;
   compact?: boolean;
+  resident?: boolean;
 }
 
 /**
@@ -46,7 +47,7 @@ export type Event =
   | { verb: "delivery-taken"; delivery: number; count?: number } // of so many, in order: not in a line
   | { verb: "delivery-refused"; delivery: number; reason: string }
   | { verb: "explanation-asked"; job: number; from: string; to: string; wish?: "never" | undefined }
-  | { verb: "restored"; wall: number; seed: string; domains: string[]; direct: boolean; quiet: boolean }
+  | { verb: "restored"; wall: number; seed: string; domains: string[]; direct: boolean; quiet: boolean; resident?: boolean }
   | { verb: "policy-given"; job: number; rules?: string | undefined }
   | { verb: "application-answered"; job: number; decision: string }
   | { verb: "clock-set"; local: number }
