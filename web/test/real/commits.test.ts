@@ -12,7 +12,7 @@ import { type ResumePoint, StoredSession } from "../../src/stored-session.ts";
 import { defaultWebSocket } from "../../src/transport/default-websocket.ts";
 import { Random } from "../layers/faulty-node.ts";
 import { assertStored, MemoryStore } from "../stored-state.ts";
-import { collect, module, sharedNode } from "./clients.mjs";
+import { module, sharedNode } from "./clients.mjs";
 
 const node = sharedNode() as ReturnType<typeof sharedNode> & { url: string };
 const secret = "a secret of the room, long enough";
@@ -116,20 +116,19 @@ test("peers are told when the last records of a store are missing, and get nothi
     await me.send(peer.address, ++sent);
     await me.send(peer.address, ++sent);
   } while (before.get("state") !== store.get("state"));
-  await me.close();
   const lost = new MemoryStore(true, new Map([...store.records].filter(([key, value]) => before.get(key) === value)));
+  await me.close();
 
-  const restarted = collect();
-  peer.on("reset", (event) => restarted.add(event));
+  for (const event of ["gap", "reset"] as const) peer.on(event, () => received.push("told"));
   const next = await start(t, lost);
   assert.notEqual(next.session.previous!.next, session.outbox.state().next);
-  await peer.request(next.me.address, "again").catch(() => {});
-  await restarted;
-  await next.me.send(peer.address, ++sent);
-  assert.deepEqual(
-    received,
-    Array.from({ length: sent }, (_, n) => n + 1),
-  );
+  await Promise.allSettled([
+    next.me.send(peer.address, "finds out"),
+    ...next.me.restored.map(({ outcome }) => outcome),
+  ]);
+  await next.me.send(peer.address, "last");
+  assert.deepEqual(received.slice(0, sent + 1), [...Array.from({ length: sent }, (_, n) => n + 1), "told"]);
+  assert.ok(received.slice(sent).every((value) => typeof value === "string"));
 });
 
 test("a run continues on its socket only from the very record that it was suspended at", async (t) => {

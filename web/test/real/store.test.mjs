@@ -114,7 +114,7 @@ test("a store with transactions keeps few messages in its state, and restores an
   const records = new Map();
   const store = { ...memoryStore(records), begin() {} };
   const values = [];
-  const keyCounts = [];
+  const batchCounts = [];
   for (const size of [10, 30_000, 40_000, 20, 100_000, 30]) {
     const me = await node.join(t, { store });
     assert.deepEqual(
@@ -124,9 +124,9 @@ test("a store with transactions keeps few messages in its state, and restores an
     values.push("x".repeat(size));
     me.send("hyperty://localhost/mixed", values.at(-1), patient).catch(() => {});
     await me.close();
-    keyCounts.push(records.size);
+    batchCounts.push([...records.keys()].filter((key) => key.startsWith("messages/")).length);
   }
-  assert.deepEqual(keyCounts, [2, 2, 4, 4, 6, 6]);
+  assert.deepEqual(batchCounts, [0, 0, 0, 2, 4, 4]);
   await node.join(t, { store });
   assert.deepEqual(await receive(await node.join(t, { name: "mixed" }), values.length), values);
 });
@@ -164,10 +164,10 @@ test("a store that cannot be used is refused with the cause, and kept", async (t
 
   const records = new Map();
   await (await reopen({ store: memoryStore(records) })).close();
-  records.set("state", records.get("state").subarray(0, -1));
+  records.set("state", records.get("state").with(-1, ~records.get("state").at(-1)));
   await assert.rejects(reopen({ store: memoryStore(records) }), { code: "store", message: /snapshot: damaged/ });
-  records.set("state", Buffer.from('{"format":3}\n'));
-  await assert.rejects(reopen({ store: memoryStore(records) }), { code: "store", message: /format 3/ });
+  records.set("state", Buffer.from('{"format":4}\n'));
+  await assert.rejects(reopen({ store: memoryStore(records) }), { code: "store", message: /format 4/ });
 });
 
 test("the file does not grow with the number of writes", async () => {

@@ -67,7 +67,10 @@ class Run {
   }
 
   get secrets(): Bytes[] {
-    return this.prekeys.list.flatMap(({ secret, derived }) => [secret!, ...[...derived.values()].map((key) => key.secret)]);
+    return this.prekeys.list.flatMap(({ secret, derived }) => [
+      secret!,
+      ...[...derived.values()].map((key) => key.secret),
+    ]);
   }
 
   commit(newCore = false): void {
