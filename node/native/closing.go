@@ -22,6 +22,10 @@ func (cons *consumer) hasJobs() bool {
 // close ends a consumer at its client's request. On a shared queue or a durable subscription that is not being deleted,
 // the deliveries that the client is still processing stay with the client until they are settled.
 func (c *client) close(cons *consumer, request *message.DestinationRequest) {
+	if request.Crashed && cons.hasJobs() {
+		c.drop(cons)
+		return
+	}
 	forget := request.Durable != "" && cons.durable
 	cons.sender().assumeReceipts()
 	if cons.session != nil {

@@ -27,7 +27,7 @@ func (r *request) consume() (answer message.DestinationAnswer, err error) {
 	case cons.at != from.Destination.String():
 		err = errors.New("this consumer address is already in use for " + cons.at)
 	default:
-		cons, err = r.renew(cons)
+		cons, err = r.renew(cons, from)
 	}
 	if err == nil && cons == nil {
 		cons, err = r.startConsumer(c, from, to)
@@ -51,7 +51,7 @@ func (r *request) consume() (answer message.DestinationAnswer, err error) {
 }
 
 // renew serves the repeated request of a consumer that the node still has. It returns nil if that has to start anew.
-func (r *request) renew(cons *consumer) (*consumer, error) {
+func (r *request) renew(cons *consumer, from destinations.Resolution) (*consumer, error) {
 	wasParked := cons.parked != nil
 	if wasParked {
 		intact, err := cons.unpark(r.login)
@@ -64,6 +64,14 @@ func (r *request) renew(cons *consumer) (*consumer, error) {
 	}
 	if wasParked {
 		cons.sender().resume(true)
+	}
+	cons.notesRetained = r.NotesRetained
+	if r.Retained {
+		binding, err := r.binding(cons.guard)
+		if err != nil {
+			return nil, err
+		}
+		cons.addRetained(from, binding)
 	}
 	return cons, nil
 }
@@ -79,19 +87,17 @@ func (r *request) startConsumer(
 			return nil, err
 		}
 	}
-	selector, err := broker.ParseSelector(r.Selector)
+	guard := r.service.Resolver.Guard(c.login, destinations.Consume, from)
+	binding, err := r.binding(guard)
 	if err != nil {
 		return nil, err
 	}
-	guard := r.service.Resolver.Guard(c.login, destinations.Consume, from)
-	binding := guard.Binding(2, selector)
-	binding.Observer = r.Observe
 	lane, inLane := c.lanes.next()
 	cons = &consumer{
 		service: r.service, client: c, to: r.To, lane: lane, at: from.Destination.String(), epoch: newEpoch(),
 		window: min(cmp.Or(max(r.Credit, 0), defaultWindow), maxWindow), guard: guard,
 		address: to, passive: r.Passive, ofTopic: from.Routing == address.Multicast, lease: newLease(),
-		observes: r.Observe, survived: r.Epoch != 0,
+		observes: r.Observe, survived: r.Epoch != 0, notesRetained: r.NotesRetained,
 	}
 	cons.losses.cons = cons
 	cons.expiry.cons = cons
@@ -106,7 +112,7 @@ func (r *request) startConsumer(
 			Priority: cmp.Or(r.Priority, priority), Origin: r.runtime.String(), Guard: guard,
 		}
 		if cons.shared || from.Host != "" {
-			options.Selector = selector
+			options.Selector = binding.Selector
 		}
 		cons.losses.marks = r.Marks && r.Concurrency == 1 && cons.ofTopic && !cons.shared
 		r.chooseSender(cons, from, &options)
@@ -125,9 +131,7 @@ func (r *request) startConsumer(
 	if r.Pull != nil {
 		cons.session.pull.silence = r.service.afterSilence(r.runtime, pullTimeout, func() { cons.Ended(nil) })
 	}
-	if !cons.shared && from.Host == "" {
-		cons.addRetained(binding) // after Consume: a queue without a consumer keeps no QoS 0 message
-	}
+	cons.addRetained(from, binding) // after Consume: a queue without a consumer keeps no QoS 0 message
 	c.lanes.take(r.service.Budget)
 	c.consumers[r.To] = cons
 	if cons.hasJobs() {
@@ -138,6 +142,17 @@ func (r *request) startConsumer(
 		cons.feed.start(r.Socket) // after the grant, so that the first packet has retained messages
 	}
 	return cons, nil
+}
+
+// binding returns what the request's subscription collects.
+func (r *request) binding(guard *destinations.Guard) (broker.Binding, error) {
+	selector, err := broker.ParseSelector(r.Selector)
+	if err != nil {
+		return broker.Binding{}, err
+	}
+	binding := guard.Binding(2, selector)
+	binding.Observer = r.Observe
+	return binding, nil
 }
 
 // chooseSender sets how a consumer's deliveries travel, how it gets its credit, and how much of one group it may hold.
@@ -206,8 +221,11 @@ func (cons *consumer) open(from destinations.Resolution, durable string, binding
 	return cons.queue.Collect(binding)
 }
 
-// addRetained gives a new consumer the retained messages of its topics.
-func (cons *consumer) addRetained(b broker.Binding) {
+// addRetained gives a subscriber the retained messages of its topics.
+func (cons *consumer) addRetained(from destinations.Resolution, b broker.Binding) {
+	if cons.shared || from.Host != "" {
+		return
+	}
 	for _, m := range cons.service.Broker.Retained(b.Filter, b.Pattern) {
 		stored := *m
 		stored.Stored = true

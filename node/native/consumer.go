@@ -39,6 +39,8 @@ type consumer struct {
 	// An observer's subscription is always a cache, like a parked one, so that it holds up nobody.
 	observes bool
 
+	notesRetained bool // see message.DestinationRequest
+
 	losses lossReporter
 	expiry clientExpiry
 

@@ -78,6 +78,12 @@ type DestinationRequest struct {
 	SkipsExpired bool `json:"skipsExpired,omitempty"`
 	// Expired, for return, says that the client has skipped the delivery for that reason.
 	Expired bool `json:"expired,omitempty"`
+	// Crashed, for close, says that the consumer's earlier instance was lost, with whatever jobs it had.
+	Crashed bool `json:"crashed,omitempty"`
+	// NotesRetained, for consume, asks for DestinationDelivery.Retains.
+	NotesRetained bool `json:"notesRetained,omitempty"`
+	// Retained, for consume, asks for the retained messages also if the node still has the consumer.
+	Retained bool `json:"retained,omitempty"`
 
 	Delay    int64    `json:"delay,omitempty"`     // for SendExtended: ms before the message may be delivered
 	Selector string   `json:"selector,omitempty"`  // for ConsumeExtended and browse
@@ -122,6 +128,8 @@ type DestinationDelivery struct {
 	Expires int64 `json:"expires,omitempty"`
 	// Revision is set if a loss precedes this delivery. A later answer may have the same value, for the same loss.
 	Revision uint64 `json:"revision,omitempty"`
+	// Retains says that the message has replaced or removed its topic's retained message.
+	Retains bool `json:"retains,omitempty"`
 	Properties
 }
 

@@ -196,6 +196,11 @@ export class StoredSession implements SavedSession {
     this.#committer.commit();
   }
 
+  /** See `Hibernation.ignored`. */
+  ignored(): void {
+    this.#committer.ignored();
+  }
+
   /** The hook `held` no longer holds. */
   release(): void {
     this.#committer.retry();

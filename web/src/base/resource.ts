@@ -23,20 +23,28 @@ export interface Slot<State> {
   readonly saved: State | undefined;
   /** When that instance may first have been without the node, as of `wall`. Undefined if its socket is still open. */
   readonly lostAt: number | undefined;
-  /** Ends that instance's resource at the node, because it cannot be continued. */
-  discard(): void;
+  /** That instance ended without closing its runtime and lost its socket, so it may have crashed. */
+  readonly interrupted: boolean;
+  /** Whether the node has had no reason so far to forget the resource, so that it need not be asked. */
+  intact(): boolean;
+  /** Ends that instance's resource at the node, because it cannot be continued. `notice` replaces its usual message. */
+  discard(notice?: Uint8Array): void;
   fill(resource: Resource<State>): void;
 }
 
 export interface Hibernation {
   /** Replaces `Self.run` towards the services, for which the instances are one run. */
   readonly run: string;
+  /** The object is being destroyed, so there is no next instance. */
+  readonly destroying: boolean;
   /** The wall clock in milliseconds, which unlike `Port.now` is the same for all instances. */
   wall(): number;
   /** Runs a call that creates a resource. `name` identifies it among those of its kind. */
   setUp<State, T>(kind: ResourceKind, name: string, create: (slot: Slot<State>) => Promise<T>): Promise<T>;
   /** Keeps a message whose listener `onStart` may yet add. False if it can be delivered now. */
   hold(address: string, deliver: () => void): boolean;
+  /** The message that is being delivered has no effect outside the runtime, so its commit may wait for others. */
+  ignored(): void;
   /** JSON for a whole stored state. */
   save(): unknown;
   /** Replaces `save` for a commit of changes: what is different from the last result of either. */

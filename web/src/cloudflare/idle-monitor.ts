@@ -5,7 +5,7 @@ import type { StoredSession } from "../stored-session.ts";
 import { type Alarms, recoveryDelay } from "./alarms.ts";
 import { type Listening, listensElsewhere } from "./listening.ts";
 import type { NodeLink } from "./node-link.ts";
-import type { Resources } from "./resources.ts";
+import { onDemandTime, type Resources } from "./resources.ts";
 
 const checkInterval = 500;
 // Usually this alarm finds nothing left to do. It comes early, because the platform counts idle time from it.
@@ -84,7 +84,7 @@ export class IdleMonitor {
   #stayAwake(transient: string, now: number): void {
     if (this.#alarms.runtime === Infinity) this.#alarms.runtime = now + retryInterval;
     this.#awakeSince ??= now;
-    if (now - this.#awakeSince < retryInterval) return;
+    if (now - this.#awakeSince < onDemandTime) return;
     this.#awakeSince = Infinity;
     console.warn(`hyroute: the ${transient} keeps the object awake; set it up in onStart, so that it can hibernate`);
   }

@@ -11,11 +11,12 @@ import module from "./hyroute.wasm";
 import { IdleMonitor } from "./idle-monitor.ts";
 import { Listening } from "./listening.ts";
 import { NodeLink } from "./node-link.ts";
-import type { ObjectState } from "./platform.ts";
+import type { ObjectState, ObjectStorage } from "./platform.ts";
 import { type Identity, Rendezvous, silenceTimeout } from "./rendezvous.ts";
 import { Resources } from "./resources.ts";
 import { platformStorage } from "./shared-storage.ts";
 import { SqlStore } from "./sql-store.ts";
+import { watchReads } from "./storage-reads.ts";
 
 const optionNames = ["concurrency", "encryption", "pins", "policy", "decide", "warning", "trace"] as const;
 
@@ -39,6 +40,7 @@ export class ObjectRuntime {
   /** Nothing is stored, and only a new event may change that. */
   destroyed = false;
   readonly #application: Application;
+  readonly #storage: ObjectStorage;
   readonly #deleteAll: () => Promise<void>;
   readonly #calls: ((me: Runtime) => void)[] = [];
   // Present from just before `onStart`.
@@ -54,6 +56,7 @@ export class ObjectRuntime {
 
   constructor(ctx: ObjectState, env: unknown, application: Application) {
     const platform = platformStorage(ctx.storage);
+    this.#storage = ctx.storage;
     this.#deleteAll = platform.deleteAll;
     this.#application = application;
     // The reset also undoes the writes of the handlers whose messages could not be marked as handled.
@@ -142,6 +145,7 @@ export class ObjectRuntime {
   async destroy(): Promise<void> {
     // A start that is under way would write to the deleted storage.
     if (this.#starting && !this.#me) await this.call(async () => {}).catch(() => {});
+    if (this.#resources) this.#resources.destroying = true;
     const deleting = Promise.resolve(this.#me?.close()).then(() => {
       this.destroyed = true;
       this.listening.set(false);
@@ -208,28 +212,38 @@ export class ObjectRuntime {
     this.#me = me;
     this.#resources = resources;
     const { port } = session.client;
-    port.watch(() => {
+    port.watch((change) => {
+      resources.notice(change);
       const closedByApplication = port.stopped()?.code === "closed" && this.#resources === resources;
       if (closedByApplication) this.listening.set(false);
     });
     for (const call of this.#calls.splice(0)) call(me);
     // The core does not reconnect after a refusal, but the node dials again when its configuration has changed.
     me.on("status", (s) => s.kind === "node" && s.domain === domain && s.status === "failed" && this.#interrupt());
-    try {
-      const started = this.#application.onStart(me);
-      this.link.release();
-      await started;
-    } catch (error) {
-      await this.#interrupt();
-      throw error;
-    }
-    await resources.finishStart(this.listening.active);
+    await this.#runOnStart(me, resources);
     idle.reviewListening();
     me.on("message", (message) => this.#application.onMessage(message));
     this.#started = true;
     // These were made after the runtime ended during onStart.
     for (const call of this.#calls.splice(0)) call(me);
     return me;
+  }
+
+  async #runOnStart(me: Runtime, resources: Resources): Promise<void> {
+    const stopWatching = watchReads(this.#storage, () => {
+      resources.startReadsStorage = true;
+    });
+    try {
+      const started = this.#application.onStart(me);
+      this.link.release();
+      await started;
+      await resources.finishStart();
+    } catch (error) {
+      await this.#interrupt();
+      throw error;
+    } finally {
+      stopWatching();
+    }
   }
 }
 

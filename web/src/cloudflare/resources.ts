@@ -3,12 +3,17 @@ import { fromUtf8, utf8 } from "../base/bytes.ts";
 import { applyEdits, type Edit, findEdits } from "../base/edits.ts";
 import type { Hibernation, Resource, ResourceKind, Slot } from "../base/resource.ts";
 import { awaitsNode } from "../layers/hibernation.ts";
+import type { Change } from "../layers/port.ts";
 import type { StoredSession } from "../stored-session.ts";
 import { HeldMessages } from "./held-messages.ts";
 
 // How long handlers wait for the calls that `onStart` has begun without awaiting them.
 const setUpTime = 10_000;
 const setUpCheck = 5;
+// Enough for those calls to get through a few reads of the storage, which take no timer.
+const setUpMicrotasks = 100;
+/** How long a resource that was set up on demand keeps the object awake in any case. */
+export const onDemandTime = 60_000;
 // The version of StoredResources, and of each kind's state in it.
 const format = 1;
 // These receive nothing by themselves.
@@ -22,12 +27,18 @@ interface Stored {
   readonly state: unknown;
   /** A `request` is JSON, and a `notice` the text of a binary message. */
   readonly ending: { to: string; request?: unknown; notice?: string | undefined } | undefined;
+  /** It was set up on demand, and the next `onStart` is only expected to repeat that. */
+  readonly onTrial?: true | undefined;
 }
 
 interface StoredResources {
   readonly format: number;
   readonly run: string;
   readonly list: Stored[];
+  /** The runtime was closed, so it has not crashed. */
+  readonly closed?: true;
+  /** An `onStart` has failed to repeat a resource that was on trial. */
+  readonly failedTrial?: true | undefined;
 }
 
 interface Entry {
@@ -36,10 +47,14 @@ interface Entry {
   readonly resource: Resource<unknown>;
   /** `onStart` has set it up, and so will again after hibernation. */
   readonly repeated: boolean;
+  readonly since: number;
 }
 
 /** The consumers, rooms and logs of an object. Those that `onStart` sets up continue the previous instance's. */
 export class Resources implements Hibernation {
+  destroying = false;
+  /** `onStart` has read the storage, so it may set up more the next time. */
+  startReadsStorage = false;
   readonly #session: () => StoredSession;
   readonly #socketEndedAt: number;
   readonly #held: HeldMessages;
@@ -49,7 +64,12 @@ export class Resources implements Hibernation {
   readonly #taken = new Set<Stored>();
   readonly #settled = new Set<Stored>();
   #starting = true;
+  // The calls of `setUp` that are running, and with them those that have returned in this task.
+  #creating = 0;
   #settingUp = 0;
+  // The node may have forgotten something since the previous instance.
+  #doubted = false;
+  #failedTrial = false;
   #idle = false;
   // What the store holds.
   #written: unknown;
@@ -82,7 +102,7 @@ export class Resources implements Hibernation {
 
   /** Describes one that would end with this instance, if there is any. */
   get transient(): string | undefined {
-    const entry = this.#open().find((entry) => receives(entry) && !entry.repeated);
+    const entry = this.#open().find((entry) => receives(entry) && !entry.repeated && !this.#isOnTrial(entry));
     return entry && `${entry.kind} ${entry.name}`;
   }
 
@@ -90,18 +110,22 @@ export class Resources implements Hibernation {
     const former = this.#untaken().find((stored) => stored.kind === kind && stored.name === name);
     const repeated = this.#starting;
     if (former) this.#taken.add(former);
+    this.#creating++;
     this.#settingUp++;
     try {
       return await create({
         saved: former?.state as State | undefined,
         lostAt: this.#lostAt,
-        discard: () => this.#end(former),
+        interrupted: !!this.#lostAt && !this.#previous?.closed,
+        intact: () => this.#session().continues && !this.#doubted,
+        discard: (notice) => this.#end(former, notice),
         fill: (resource) => {
           if (former) this.#settled.add(former);
-          this.#entries.add({ kind, name, resource, repeated });
+          this.#entries.add({ kind, name, resource, repeated, since: Date.now() });
         },
       });
     } finally {
+      this.#creating--;
       this.#end(former);
       // The caller first adds its handlers, or makes its next call.
       startTimer(0, () => {
@@ -111,19 +135,35 @@ export class Resources implements Hibernation {
     }
   }
 
+  /** Follows the connection from before `onStart`, since the notice that woke the object precedes its resources. */
+  notice(change: Change): void {
+    this.#doubted ||= change === "recheck" || change === "down" || change === "reset";
+  }
+
+  ignored(): void {
+    this.#session().ignored();
+  }
+
   hold(address: string, deliver: () => void): boolean {
     return this.#starting && this.#held.add(address, deliver);
   }
 
   /** `onStart` has returned. Waits for the calls that it has begun, and ends what it has not set up again. */
-  async finishStart(wasListening: boolean): Promise<void> {
-    const { port } = this.#session().client;
+  async finishStart(): Promise<void> {
+    const { client, continues } = this.#session();
     const end = Date.now() + setUpTime;
-    // The pause would cost an ordinary wake two more commits.
-    if (wasListening || !this.#session().continues) await pause(0);
-    while (this.#settingUp > 0 && !awaitsNode(port) && Date.now() < end) await pause(setUpCheck);
+    // A timer would separate the waking message from the first commit, and cost two more.
+    const continued = (): boolean => continues && this.#creating === 0 && this.#unsettled().length === 0;
+    for (let n = 0; n < setUpMicrotasks && continues && !continued(); n++) await undefined;
+    if (!continued()) {
+      await pause(0);
+      while (this.#settingUp > 0 && !awaitsNode(client.port) && Date.now() < end) await pause(setUpCheck);
+    }
     this.#starting = false;
-    for (const stored of this.#untaken()) this.#end(stored);
+    for (const stored of this.#untaken()) {
+      if (stored.onTrial) this.#failTrial(stored);
+      this.#end(stored);
+    }
     this.#held.releaseAll();
   }
 
@@ -153,7 +193,8 @@ export class Resources implements Hibernation {
   /** Keeps the present state for the next run, although the runtime is about to close. */
   freeze(): void {
     this.#idle = true;
-    this.#frozen ??= { state: structuredClone(this.#state()) };
+    const state = structuredClone(this.#state());
+    this.#frozen ??= { state: state && { ...state, closed: true } };
   }
 
   /** After a rollback the format may be unknown. `onStart` then sets everything up anew, as in a new run. */
@@ -165,6 +206,20 @@ export class Resources implements Hibernation {
   get #lostAt(): number | undefined {
     const { previous, continues } = this.#session();
     return continues ? undefined : Math.max(this.#socketEndedAt, previous?.wall ?? 0);
+  }
+
+  /**
+   * Nothing shows whether the next `onStart` will repeat a resource, except running it. That is tried if its code
+   * depends on the storage, and until it has once failed.
+   */
+  #isOnTrial({ repeated, since }: Entry): boolean {
+    const failed = this.#failedTrial || this.#previous?.failedTrial;
+    return !repeated && this.startReadsStorage && !failed && Date.now() - since >= onDemandTime;
+  }
+
+  #failTrial({ kind, name }: Stored): void {
+    this.#failedTrial = true;
+    console.warn(`hyroute: the ${kind} ${name} has ended with hibernation, because onStart did not set it up again`);
   }
 
   #unsettled(): Stored[] {
@@ -185,12 +240,14 @@ export class Resources implements Hibernation {
   }
 
   #state(): StoredResources | undefined {
-    const list = [...this.#open().map((entry) => toStored(entry, this.#idle)), ...this.#unsettled()];
-    return list.length > 0 ? { format, run: this.run, list } : undefined;
+    const open = this.#open().map((entry) => toStored(entry, this.#idle, receives(entry) && this.#isOnTrial(entry)));
+    const list = [...open, ...this.#unsettled()];
+    const failedTrial = this.#failedTrial || this.#previous?.failedTrial || undefined;
+    return list.length > 0 || failedTrial ? { format, run: this.run, list, failedTrial } : undefined;
   }
 
   /** One try is enough: it fails only in an outage, and the node ends a resource whose messages nobody takes. */
-  #end(stored: Stored | undefined): void {
+  #end(stored: Stored | undefined, ownNotice?: Uint8Array): void {
     const { port, ended } = this.#session().client;
     if (!stored || this.#settled.has(stored) || ended) return;
     this.#settled.add(stored);
@@ -200,8 +257,9 @@ export class Resources implements Hibernation {
       close();
       return;
     }
-    const { to, request, notice } = stored.ending;
-    const message = { from, to, value: notice ? utf8(notice) : request, relayOnly: true };
+    const { to, request, notice: text } = stored.ending;
+    const notice = ownNotice ?? (text ? utf8(text) : undefined);
+    const message = { from, to, value: notice ?? request, relayOnly: true };
     const sent = notice ? port.send(message) : port.request(message);
     sent.then(close, close);
   }
@@ -211,12 +269,12 @@ function receives({ kind }: Entry): boolean {
   return !passiveKinds.includes(kind);
 }
 
-function toStored({ kind, name, resource }: Entry, idle: boolean): Stored {
+function toStored({ kind, name, resource }: Entry, idle: boolean, onTrial: boolean): Stored {
   const { to, value } = resource.ending?.() ?? {};
   const content = value instanceof Uint8Array ? { notice: fromUtf8(value) } : { request: value };
   const ending = to ? { to, ...content } : undefined;
   // The address comes first, because findEdits recognises an entry by it.
-  return { address: resource.address, kind, name, state: resource.save?.(idle), ending };
+  return { address: resource.address, kind, name, state: resource.save?.(idle), ending, onTrial: onTrial || undefined };
 }
 
 function copyJson<T>(value: T): T {

@@ -8,6 +8,8 @@ const quietMicrotasks = 16;
 const lazyDelay = 100;
 // A platform with transactions charges for each write, so there they wait for longer than a round trip.
 const chargedLazyDelay = 1000;
+// How long the acknowledgements of messages that nobody handles wait for a common commit.
+const ignoredDelay = 250;
 const maxTaken = 256;
 
 /** What a Committer stores. */
@@ -35,6 +37,10 @@ export class Committer {
   #scheduled = false;
   #quiet = 0;
   #timer: Timer | undefined;
+  // The deliveries that were finished since the last commit, less those that `ignored` has announced.
+  #handled = 0;
+  #posted = false;
+  #ignoredTimer: Timer | undefined;
 
   constructor(store: Store, session: Committed) {
     this.#store = store;
@@ -52,11 +58,22 @@ export class Committer {
   /** An event was queued for the core. */
   queued(event: Event): void {
     this.#quiet = 0;
+    if (event.verb === "delivery-taken") this.#handled++;
+    this.#posted ||= event.verb === "message-posted";
     if (event.verb === "delivery-taken" && !this.#store.begin) this.#finished(event.delivery);
     else {
       this.#taken = undefined;
       if (event.verb === "delivery-taken" || event.verb === "message-posted") this.#schedule();
     }
+  }
+
+  /** The next delivery to finish has had no effect, so its acknowledgement can wait. */
+  ignored(): void {
+    this.#handled--;
+    this.#ignoredTimer ??= startTimer(ignoredDelay, () => {
+      this.#ignoredTimer = undefined;
+      this.commit();
+    });
   }
 
   /** The core took a step, whose effects are about to be carried out. */
@@ -86,6 +103,7 @@ export class Committer {
   /** Drops what is not stored. Later output, which is only the farewell to the node, passes. */
   stop(): void {
     clearTimeout(this.#timer);
+    clearTimeout(this.#ignoredTimer);
     this.#output.length = 0;
     this.abandoned ||= this.#dirty;
     this.#dirty = false;
@@ -103,7 +121,10 @@ export class Committer {
     if (!this.#dirty) return;
     this.#blocked = !this.#session.writeState();
     if (this.#blocked) return;
-    this.#dirty = this.#urgent = false;
+    this.#dirty = this.#urgent = this.#posted = false;
+    this.#handled = 0;
+    clearTimeout(this.#ignoredTimer);
+    this.#ignoredTimer = undefined;
     this.#taken = [];
     if (this.#store.begin) {
       clearTimeout(this.#timer);
@@ -125,6 +146,7 @@ export class Committer {
       this.#session.flush();
     } while (this.#quiet === 0);
     this.#scheduled = false;
-    this.#write();
+    const waits = this.#ignoredTimer !== undefined && this.#handled <= 0 && !this.#posted;
+    if (!waits) this.#write();
   }
 }

@@ -69,7 +69,7 @@ for (const seed of seeds(2)) {
       const { me, resources } = await start(t, store);
       const room = await me.join(t.name, options);
       room.on("message", () => {});
-      await resources.finishStart(true);
+      await resources.finishStart();
       await Promise.all(peers.map((peer) => peer.request(me.address, "first")));
       const actions: ((n: number) => Promise<unknown>)[] = [
         (n) => peers[n]!.request(me.address, "x".repeat(random.pick([1, 200, 100_000]))),

@@ -26,6 +26,8 @@ import { TopicFeed } from "./topic-feed.ts";
 const closeWait = 5000;
 // The time beyond its lease after which the node has probably given up a consumer.
 const longSilence = 20_000;
+// A wake's handlers wait no longer than this for retained messages.
+const retainedWait = 2000;
 const defaultCredit = 64;
 const maxCredit = 4096;
 const maxReason = 256;
@@ -44,6 +46,8 @@ export interface SavedConsumer {
   readonly terms: string | undefined;
   readonly seen: SavedDeliveries;
   readonly revision: number | undefined;
+  /** Whether it has had retained messages. 0.8.0 did not note that. */
+  readonly retains?: boolean;
 }
 
 /** Runs a handler for the messages of one queue or subscription, and acknowledges them. */
@@ -81,6 +85,9 @@ export class QueueConsumer {
   // Resolves when the latest worker has run out of messages.
   #worked: Promise<void> | undefined;
   #lastRefusal = "";
+  #retains = false;
+  // The handler is new, and the node has yet to send it the retained messages.
+  #wantsRetained = false;
   #stopped = false;
   #warnedOfSilence = false;
 
@@ -113,6 +120,8 @@ export class QueueConsumer {
     const terms = JSON.stringify([at, credit, concurrency, priority, selector]);
     const saved = slot && this.#takeSaved(slot, terms);
     const to = saved?.to ?? requests.newAddress();
+    this.#retains = !!saved?.retains;
+    this.#wantsRetained = !!saved && saved.retains !== false;
     this.#seen = new SeenDeliveries(saved?.seen);
     this.#feed = new TopicFeed(port, {
       add: (job, handled) => this.#add(job, handled),
@@ -145,6 +154,8 @@ export class QueueConsumer {
         epoch: this.#leased ? this.#lease.epoch : undefined,
         running: this.#leased ? this.running : undefined,
         confirms: durable ? true : undefined,
+        notesRetained: slot ? true : undefined,
+        retained: this.#wantsRetained || undefined,
       };
       return requests.request(at, head, this.#withdrawal.signal).then((grant) => this.#takeGrant(grant));
     });
@@ -160,14 +171,18 @@ export class QueueConsumer {
         terms: this.#acknowledged > 0 ? undefined : terms,
         seen: this.#seen.save(this.#handling),
         revision: this.#losses.answered,
+        retains: this.#retains || this.#wantsRetained,
       }),
       ending: () => ({ to: requests.service, value: line({ do: "close", to }) }),
     });
   }
 
   /** Replaces `start` for a consumer that the previous instance has started. Failures are retried. */
-  async resume(): Promise<void> {
-    this.#renewals.finish(await this.#renew());
+  async resume(intact = false): Promise<void> {
+    if (intact && !this.#wantsRetained) return this.#renewals.finish(true);
+    const awaited = this.#wantsRetained && !awaitsNode(this.#port);
+    const renewed = this.#renew().then((succeeded) => this.#renewals.finish(succeeded));
+    if (awaited) await sleep(this.#port, retainedWait, renewed);
   }
 
   /** `login` is set if the request follows a login that may fail. It is then withdrawn. */
@@ -204,6 +219,15 @@ export class QueueConsumer {
     return [...this.#unsettled];
   }
 
+  /** After `stop`: tells the node that the running jobs are done, because nobody will be left to say so. */
+  acceptRunning(): void {
+    if (!this.#leased) return;
+    for (const delivery of this.#handling) {
+      this.#unsettled.delete(delivery);
+      void this.#requests.notify({ do: "accept", to: this.#endpoint.address, delivery });
+    }
+  }
+
   async close({ forget, wait }: CloseOptions): Promise<void> {
     if (wait !== undefined && !(typeof wait === "number" && wait >= 0)) throw badOption("wait", "milliseconds", wait);
     this.stop();
@@ -236,11 +260,13 @@ export class QueueConsumer {
   }
 
   // After an interruption, a new consumer under a lease loses nothing, and has the node take back all that is in doubt.
-  #takeSaved({ saved, lostAt, discard }: Slot<SavedConsumer>, terms: string): SavedConsumer | undefined {
+  #takeSaved({ saved, lostAt, interrupted, discard }: Slot<SavedConsumer>, terms: string): SavedConsumer | undefined {
     const continues = saved?.terms === terms && !(this.#leased && lostAt);
     if (continues || !this.#leased) this.#losses.answered = saved?.revision;
     if (continues) return saved;
-    discard();
+    // One of its jobs may have ended that instance, and would otherwise be tried for ever.
+    const crashed = saved && interrupted && this.#leased;
+    discard(crashed ? line({ do: "close", to: saved.to, crashed }) : undefined);
     return undefined;
   }
 
@@ -267,6 +293,7 @@ export class QueueConsumer {
   #add(job: Job, handled?: () => void): boolean {
     const isNew = this.#seen.add(job);
     if (!isNew) return false;
+    this.#retains ||= !!(job.retain || job.retains);
     if (!job.receipt) this.#acknowledged++;
     this.#prefetched.push({ job, renewals: this.#lease.requested, handled });
     this.#prefetch.add(job);
@@ -357,6 +384,7 @@ export class QueueConsumer {
 
   #takeGrant(grant: Grant): Grant {
     const revision = grant.revision ?? (this.#leased ? 0 : (grant.epoch ?? 0)); // compat(0.6.0): the epoch
+    this.#wantsRetained = false;
     this.#prefetch.patience = grant.patience ?? 0;
     this.#prefetch.watch();
     this.#losses.answer(revision, grant.missed);

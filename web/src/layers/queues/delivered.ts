@@ -17,6 +17,8 @@ export interface Job extends Omit<Properties, "headers" | "ttl"> {
   leaseEnd?: number;
   /** Set if a loss precedes this delivery. */
   revision?: number;
+  /** It has replaced or removed its topic's retained message. */
+  retains?: boolean;
   /** The node's time from which no handler may get the message. */
   expires?: number;
   from: string;
@@ -45,7 +47,7 @@ export function readJob(bytes: Uint8Array): Job {
 export function toDelivered(job: Job, value: unknown = readValue(job)): Delivered {
   const { delivery: _delivery, epoch: _epoch, follows: _follows, text: _text, ...withoutNumbers } = job;
   const { receipt: _receipt, leaseEnd: _leaseEnd, revision: _revision, ...properties } = withoutNumbers;
-  const { headers = [], types, messagePriority, expires: _expires, ...rest } = properties;
+  const { headers = [], types, messagePriority, expires: _expires, retains: _retains, ...rest } = properties;
   const first = new Map<string, string>();
   const typed: [string, PropertyValue][] = [];
   for (const [i, [key, text]] of headers.entries()) {

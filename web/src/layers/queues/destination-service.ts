@@ -181,7 +181,7 @@ export class DestinationService implements Layer {
     const consumer = new QueueConsumer(port, this.#requests, at, handler, options, slot);
     this.#consumers.add(consumer);
     void consumer.released.promise.then(() => this.#consumers.delete(consumer));
-    if (slot?.saved) void consumer.resume();
+    if (slot?.saved) await consumer.resume(slot.intact());
     else await consumer.start(this.#loggingIn && port.node().opening ? this.#ready(at) : undefined);
     return consumer;
   }
@@ -220,6 +220,7 @@ export class DestinationService implements Layer {
     this.#refuse(new HyrouteError("closed", "this runtime is closed"));
     // Handlers get little time, because they may be waiting for the close.
     await sleep(this.#port, closeTime, Promise.all([...this.#consumers].map((consumer) => consumer.idle)));
+    if (this.#port.hibernation?.destroying) for (const consumer of this.#consumers) consumer.acceptRunning();
     const work = [...[...this.#sending].map(({ result }) => result.promise), ...this.#requests.notices];
     await Promise.race([limit.over, Promise.all(work.map((done) => done.then(limit.renew, limit.renew)))]);
     this.#requests.ended = this.#closed;

@@ -88,6 +88,11 @@ export class EventQueue {
     return this.#items.size > 0;
   }
 
+  /** No handler would hear of a message, or of a gap in the messages. */
+  get ignoresMessages(): boolean {
+    return !this.#reading && !this.#handlers.gap?.length;
+  }
+
   /** How many events no handler has had yet. */
   get waiting(): number {
     const count = (item: Item): number => (item.name === "message" ? item.reader.countMessages() : 1);

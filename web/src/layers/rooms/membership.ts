@@ -87,7 +87,7 @@ export class Membership {
   #epochs: number[] = [];
   #complained = -Infinity;
 
-  constructor(port: Port, name: string, settings: Settings, saved?: SavedMembership) {
+  constructor(port: Port, name: string, settings: Settings, saved?: SavedMembership, intact?: boolean) {
     const { state, lazy, secret, timeout } = settings;
     const { runtime, address } = port.self();
     const id = saved?.roster.self.id ?? `${runtime}/rooms/${Math.random().toString(36).slice(2)}`;
@@ -122,7 +122,7 @@ export class Membership {
       port,
       name,
       this.roster,
-      { lazy, lease: this.lease, saved: saved?.registration },
+      { lazy, lease: this.lease, saved: saved?.registration, intact },
       {
         changed: () => this.changed(),
         refused: (error) => this.stop(error),
@@ -325,6 +325,7 @@ export class Membership {
       const counts = feed && locator.acceptFeed(from, feed.index);
       if (counts && feed.epoch === earlyEpoch) this.#applyEarly(feed);
       else if (counts) this.#applyFeed(feed);
+      if (counts && feed.records.every(({ type }) => type === "batch")) this.#noteIfIgnored();
     } else {
       const packet = readPacket(value);
       last = packet && this.#receivePacket(from, packet, path);
@@ -336,7 +337,13 @@ export class Membership {
 
   #receivePacket(from: string, packet: Packet, path: Incoming["path"]): number | undefined {
     if (packet.batches.length > 0 && path !== "direct") this.registration.lull.heard();
+    this.#noteIfIgnored();
     return this.roster.receivePacket(from, packet, path);
+  }
+
+  // A Durable Object would otherwise write a row for each cursor value that it does not even read.
+  #noteIfIgnored(): void {
+    if (this.events.ignoresMessages) this.#port.hibernation?.ignored();
   }
 
   readonly #receiveFromSocket = (index: number, bytes: Bytes): boolean => {

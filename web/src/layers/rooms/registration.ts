@@ -46,6 +46,8 @@ export interface RegistrationSettings {
   readonly lazy: boolean;
   readonly lease?: Lease | undefined;
   readonly saved?: SavedRegistration | undefined;
+  /** See `Slot.intact`. */
+  readonly intact?: boolean | undefined;
 }
 
 export interface RegistrationHooks {
@@ -84,6 +86,8 @@ export class Registration {
   #firstJoin: AbortController | undefined;
   // The first join is on a socket that has yet to come up, and needs no check when that one does.
   #followsLogin: boolean;
+  // Nor does the socket that the previous instance had.
+  #continuesSocket = false;
   #syncPending = false;
   // Counts the syncs and the changes that call for one.
   #doubts = 0;
@@ -119,7 +123,7 @@ export class Registration {
     return { epoch, lostFeed, removed: this.#removed, locator: locator.save(), unsaved: !!saving, lostAt };
   }
 
-  // A notice may have woken the instance, so it checks in any case: now, or with the change `up`.
+  // Unless the membership is intact, it checks: now, or with the change `up`.
   #restore({ epoch, lostFeed, removed, locator, unsaved, lostAt }: SavedRegistration): void {
     const time = this.#port.now();
     this.epoch = epoch;
@@ -130,7 +134,10 @@ export class Registration {
     this.#awaySince = lostAt && time - Math.max(0, this.#port.hibernation!.wall() - lostAt);
     this.#state.accepted = this.#roster.self.state;
     if (unsaved) void this.#state.change();
-    if (this.#port.node().up) this.#checkService();
+    const { up } = this.#port.node();
+    const intact = !!this.#settings.intact && !unsaved && !lostAt && !lostFeed;
+    this.#continuesSocket = intact && !up;
+    if (up && !intact) this.#checkService();
   }
 
   get #away(): number {
@@ -145,8 +152,8 @@ export class Registration {
   /** Follows the connection. Without notices `reset` counts too, because a service can move while that stays up. */
   notice(change: Change): void {
     if (change === "reset" && this.#port.node().notifies) return;
-    const carriedJoin = this.#followsLogin && this.epoch === 0;
-    if (change === "up" || change === "down") this.#followsLogin = false;
+    const carriedJoin = this.#continuesSocket || (this.#followsLogin && this.epoch === 0);
+    if (change === "up" || change === "down") this.#followsLogin = this.#continuesSocket = false;
     if (change === "up" && carriedJoin) return;
     if (change === "up" || change === "reset" || change === "recheck") this.#checkService();
     else if (change === "down" && this.#admission) this.#wentDown();

@@ -138,7 +138,7 @@ export class Rooms implements Layer {
     if (opening) ready.catch(() => undefined);
     else await ready;
     if (this.#ended) throw this.#ended;
-    const membership = new Membership(port, name, settings, saved);
+    const membership = new Membership(port, name, settings, saved, slot?.intact());
     slot?.fill(resourceOf(membership, settings));
     if (slot?.saved && !saved) membership.events.push("gap", { member: undefined });
     const firstRead = !saved && (reads || opening) ? new FirstRead(port, name, membership, reads) : undefined;
