@@ -160,3 +160,17 @@ func resume(t *testing.T, release, current testbed.Build) {
 	kind, _, _ := strings.Cut(strings.TrimPrefix(t.Name(), "Test"), "/")
 	run(t, current.Root, "node", "compat/resume.mjs", kind, release.Path("web/dist"), current.StartNode(t).URL())
 }
+
+// TestDowngrade gives the last release that wrote its state whole a file store and an object of this build.
+func TestDowngrade(t *testing.T) {
+	start(t)
+	release := releases[slices.IndexFunc(releases, func(b testbed.Build) bool { return b.Name == eighth })]
+	current := testbed.Current()
+	for _, kind := range []string{"FileStore", "DurableObject"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			node := current.StartNode(t).URL()
+			t.Log(run(t, current.Root, "node", "compat/resume.mjs", kind, release.Path("web/dist"), node, "downgrade"))
+		})
+	}
+}
