@@ -1,10 +1,13 @@
 // Compares a HyrouteObject with a bare hibernating WebSocket object on workerd. Arguments select parts.
+// --other CHECKOUT and --rounds N are for the part `peers`.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
+import { parseArgs } from "node:util";
 import { build, deploy, WebSocket } from "../../e2e/workerd/deployment.mjs";
 import { freeAddress } from "../../internal/testbed/launcher.mjs";
 import { median } from "../median.mjs";
+import { comparePeers } from "./peers.mjs";
 
 const payload = "x".repeat(100);
 const hibernation = 14_000;
@@ -108,14 +111,28 @@ async function memory(site, me, inspectorAddress) {
   await report("hibernating");
 }
 
-const parts = { rate, wake, memory };
-for (const name of process.argv.length > 2 ? process.argv.slice(2) : Object.keys(parts)) {
-  assert.ok(parts[name], `the parts are ${Object.keys(parts)}`);
+/** Runs a part on a deployment of its own. */
+async function withSite(part) {
   const inspector = await freeAddress();
-  const site = await deploy(worker, { workerdFlags: name === "memory" ? [`--inspector-addr=${inspector}`] : [] });
+  const site = await deploy(worker, { workerdFlags: part === memory ? [`--inspector-addr=${inspector}`] : [] });
   try {
-    await parts[name](site, await site.client({ encryption: "off" }), inspector);
+    await part(site, await site.client({ encryption: "off" }), inspector);
   } finally {
     await site.stop();
   }
 }
+
+const { values, positionals } = parseArgs({
+  options: { other: { type: "string" }, rounds: { type: "string" } },
+  allowPositionals: true,
+});
+const parts = {
+  rate: () => withSite(rate),
+  wake: () => withSite(wake),
+  memory: () => withSite(memory),
+  peers: () => comparePeers(Number(values.rounds ?? 5), values.other),
+};
+const chosen = positionals.length > 0 ? positionals : Object.keys(parts);
+for (const name of chosen) assert.ok(parts[name], `the parts are ${Object.keys(parts)}`);
+assert.ok(chosen.includes("peers") || !(values.other || values.rounds), "--other and --rounds need the part peers");
+for (const name of chosen) await parts[name]();

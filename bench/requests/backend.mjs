@@ -5,12 +5,25 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { Session } from "node:inspector/promises";
 import { createRequire } from "node:module";
+import { resolve as resolvePath } from "node:path";
 import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
 
-/** @type {Record<string, (address: string, queue: boolean) => Promise<void>>} Each loads only its own library. */
+/**
+ * @typedef {object} Target as in roles.go
+ * @property {string} protocol
+ * @property {string} address
+ * @property {boolean} queue
+ * @property {string} checkout
+ * @property {string} store
+ * @property {number} pending
+ */
+
+const absentPeers = 100;
+
+/** @type {Record<string, (target: Target) => Promise<void>>} Each loads only its own library. */
 const backends = {
-  async socketio(address) {
+  async socketio({ address }) {
     const { Server } = await import("socket.io");
     const http = createServer();
     new Server(http).on("connection", (socket) => socket.on("ask", (value, answer) => answer(value)));
@@ -18,7 +31,7 @@ const backends = {
     await once(http.listen(Number(port), host), "listening");
   },
 
-  async nats(address, queue) {
+  async nats({ address, queue }) {
     globalThis.WebSocket ??= (await import("ws")).WebSocket;
     const { wsconnect } = await import("@nats-io/nats-core");
     const connection = await wsconnect({ servers: `ws://${address}` });
@@ -29,14 +42,21 @@ const backends = {
     await connection.flush();
   },
 
-  async hyroute(address, queue) {
-    const entry = createRequire(new URL("../../web/package.json", import.meta.url)).resolve("hyroute");
-    const { connect } = await import(pathToFileURL(entry).href);
-    const me = await connect(`ws://${address}/ws`, { domain: "localhost", name: "backend" });
+  async hyroute({ address, queue, checkout, store, pending }) {
+    const { resolve } = createRequire(resolvePath(checkout, "web/package.json"));
+    const load = (entry) => import(pathToFileURL(resolve(entry)).href);
+    const { connect } = await load("hyroute");
+    const options = { domain: "localhost", name: "backend" };
+    if (store) options.store = (await load("hyroute/node")).fileStore(store);
+    const me = await connect(`ws://${address}/ws`, options);
     // As the server in docs/socket-io.md.
     me.on("message", async (message) => message.reply(message.value), { concurrency: 64 });
     if (queue) await me.queue("backend").consume((message) => message.reply(message.value), { concurrency: 64 });
     await me.ready;
+    for (let i = 0; i < pending; i++) {
+      // A rejection ends the process, because the message would no longer be pending.
+      void me.send(`hyperty://localhost/absent-${i % absentPeers}`, "x".repeat(200), { deadline: 3_600_000 });
+    }
   },
 };
 
@@ -44,8 +64,8 @@ const inspector = new Session();
 let profilePath = "";
 
 const calls = {
-  /** @param {{ protocol: string, address: string, queue: boolean }} target */
-  serve: ({ protocol, address, queue }) => backends[protocol](address, queue),
+  /** @param {Target} target */
+  serve: (target) => backends[target.protocol](target),
 
   /** @param {string} path */
   async startProfile(path) {

@@ -34,6 +34,12 @@ type meeting struct {
 // A load has each client make a request about once in each Period.
 type load struct{ Length, Period time.Duration }
 
+// A sequence has the first Clients clients take turns, with one request in flight and a Pause after each.
+type sequence struct {
+	Length, Pause time.Duration
+	Clients       int
+}
+
 // An outcome is what the clients saw in a meeting or under a load.
 type outcome struct {
 	Answered    int
@@ -46,6 +52,7 @@ type outcome struct {
 type crowd struct {
 	clients []client
 	frames  frameCounter
+	next    int // counts the requests of all sequences, so that each goes on where the last ended
 
 	mu       sync.Mutex // guards the fields below
 	delays   []time.Duration
@@ -61,6 +68,8 @@ func (c *crowd) handle(ctx context.Context, call remote.Call) (any, error) {
 		return remote.With(call, func(m meeting) (any, error) { return c.meet(ctx, m) })
 	case "ask":
 		return remote.With(call, func(l load) (any, error) { return c.ask(ctx, l), nil })
+	case "askInTurn":
+		return remote.With(call, func(s sequence) (any, error) { return c.askInTurn(ctx, s), nil })
 	}
 	return nil, remote.ErrUnknownCall
 }
@@ -96,6 +105,14 @@ func (c *crowd) ask(ctx context.Context, l load) outcome {
 			pause = l.Period*2/3 + rand.N(l.Period*2/3+1)
 		}
 	})
+	return c.finish()
+}
+
+func (c *crowd) askInTurn(ctx context.Context, s sequence) outcome {
+	for end := time.Now().Add(s.Length); time.Now().Before(end); c.next++ {
+		c.request(ctx, c.clients[c.next%s.Clients])
+		time.Sleep(s.Pause)
+	}
 	return c.finish()
 }
 

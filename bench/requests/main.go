@@ -31,6 +31,9 @@ var (
 	firstGap     = flag.Duration("first", 10*time.Millisecond, "the time between the first requests of two clients")
 	profiles     = flag.String("profiles", "", "a `folder` for a CPU profile of each backend during the rounds")
 	hyroutePath  = flag.String("hyroute", "../bin/hyroute", "the `binary` of the node")
+	stores       = flag.Bool("stores", false, "compare Node.js backends with and without a file store instead")
+	pause        = flag.Duration("pause", 0, "with -stores, the time between an answer and the next request")
+	otherPath    = flag.String("other", "", "with -stores, a built `checkout` whose package is measured too")
 	role         = flag.String("role", "", "used by the command for its own child processes")
 )
 
@@ -51,6 +54,12 @@ func run() error {
 	if *clientCount < 1 || *rounds < 1 || *period <= 0 || *firstGap < 0 || *turnLength < *period {
 		return errors.New("-clients, -rounds and -period must be positive, and -turn at least as long as -period")
 	}
+	if *stores {
+		return compareStores(ctx)
+	}
+	if *otherPath != "" || *pause != 0 {
+		return errors.New("-other and -pause need -stores")
+	}
 	subjects, err := chooseSubjects(strings.Split(*subjectNames, ","))
 	if err != nil {
 		return err
@@ -59,6 +68,9 @@ func run() error {
 		defer s.close()
 		fmt.Fprintln(os.Stderr, "starting", s.name)
 		if err := s.start(ctx); err != nil {
+			return fmt.Errorf("%s: %w", s.name, err)
+		}
+		if err := s.takeWarmUpTurn(ctx); err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}
 	}

@@ -27,9 +27,11 @@ func perRequest(t turn, used time.Duration) float64 {
 }
 
 // medianOf returns the median of a figure over the subject's turns.
-func (s *subject) medianOf(f figure) float64 {
+func (s *subject) medianOf(f figure) float64 { return medianOver(s.turns, f) }
+
+func medianOver(turns []turn, f figure) float64 {
 	var values []float64
-	for _, t := range s.turns {
+	for _, t := range turns {
 		values = append(values, f(t))
 	}
 	return stats.Median(values)

@@ -34,6 +34,11 @@ type target struct {
 	Address  string `json:"address"`
 	WebRTC   bool   `json:"webRTC"`
 	Queue    bool   `json:"queue"`
+
+	// These are for a Node.js backend of hyroute.
+	Checkout string `json:"checkout"` // whose package it loads
+	Store    string `json:"store"`    // the folder of its file store, if it has one
+	Pending  int    `json:"pending"`  // messages that it sends to absent peers
 }
 
 func playRole(ctx context.Context, role string, arguments []string) error {

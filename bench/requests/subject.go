@@ -32,6 +32,9 @@ type setup struct {
 	goBackend bool
 	queue     bool // requests go through a queue, or a queue group of NATS
 	webRTC    bool // the clients try direct connections
+	store     bool // the backend has a file store
+	pending   int  // the backend's messages that wait for absent peers
+	other     bool // the backend has the package of the checkout that -other names
 }
 
 var setups = []setup{
@@ -64,12 +67,15 @@ type subject struct {
 	firstContact turn
 	warmUp       turn
 	turns        []turn
+
+	storeFolder string
 }
 
 // A turn is what the clients saw in one period of load, and the CPU time that backend and server used for it.
 type turn struct {
 	outcome
 	backend, server time.Duration
+	written         int64 // the bytes that the backend wrote to files and sockets
 }
 
 func chooseSubjects(names []string) (subjects []*subject, err error) {
@@ -83,7 +89,7 @@ func chooseSubjects(names []string) (subjects []*subject, err error) {
 	return subjects, nil
 }
 
-// start runs the subject's programs, measures the first contact of its clients, and warms it up.
+// start runs the subject's programs, and measures the first contact of its clients.
 func (s *subject) start(ctx context.Context) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -100,7 +106,16 @@ func (s *subject) start(ctx context.Context) error {
 	if s.backend, err = remote.Start(backend, nil, os.Stderr); err != nil {
 		return err
 	}
-	at := target{Protocol: s.protocol, Address: address, WebRTC: s.webRTC, Queue: s.queue}
+	at := target{Protocol: s.protocol, Address: address, WebRTC: s.webRTC, Queue: s.queue, Checkout: "..", Pending: s.pending}
+	if s.other {
+		at.Checkout = *otherPath
+	}
+	if s.store {
+		if s.storeFolder, err = os.MkdirTemp("", "hyroute-requests-"); err != nil {
+			return err
+		}
+		at.Store = s.storeFolder
+	}
 	if err := s.backend.Call(ctx, "serve", nil, at); err != nil {
 		return err
 	}
@@ -108,9 +123,10 @@ func (s *subject) start(ctx context.Context) error {
 		return err
 	}
 	s.firstContact, err = s.measure(ctx, "meet", meeting{Target: at, Clients: *clientCount, Gap: *firstGap})
-	if err != nil {
-		return err
-	}
+	return err
+}
+
+func (s *subject) takeWarmUpTurn(ctx context.Context) (err error) {
 	s.warmUp, err = s.measure(ctx, "ask", load{Length: *turnLength, Period: *period})
 	return err
 }
@@ -148,6 +164,10 @@ func (s *subject) measure(ctx context.Context, call string, argument any) (t tur
 	if err != nil {
 		return t, err
 	}
+	writtenBefore, err := bytesWritten(s.backend.PID())
+	if err != nil {
+		return t, err
+	}
 	if err := s.clients.Call(ctx, call, &t.outcome, argument); err != nil {
 		return t, err
 	}
@@ -155,8 +175,13 @@ func (s *subject) measure(ctx context.Context, call string, argument any) (t tur
 		return t, fmt.Errorf("no request was answered: %v", t.Failures)
 	}
 	backend, server, err := s.cpu()
+	if err != nil {
+		return t, err
+	}
 	t.backend = backend - backendBefore
 	t.server = server - serverBefore
+	written, err := bytesWritten(s.backend.PID())
+	t.written = written - writtenBefore
 	return t, err
 }
 
@@ -193,5 +218,8 @@ func (s *subject) close() {
 	}
 	if s.server != nil {
 		s.server.Close()
+	}
+	if s.storeFolder != "" {
+		os.RemoveAll(s.storeFolder)
 	}
 }

@@ -16,8 +16,8 @@ const scratch = mkdtempSync(join(tmpdir(), "hyroute-workerd-"));
 process.on("SIGTERM", () => process.exit(1));
 process.on("exit", () => rmSync(scratch, { recursive: true, force: true, maxRetries: 5 }));
 
-/** @param {string} configFile relative to the repository */
-export const build = (configFile) => bundle(join(root, configFile), mkdtempSync(join(scratch, "build-")));
+/** @param {string} configFile relative to the repository @param {string} [dist] another build of the package */
+export const build = (configFile, dist) => bundle(join(root, configFile), mkdtempSync(join(scratch, "build-")), dist);
 
 /**
  * @param {import("./bundle.mjs").Bundle} bundled
