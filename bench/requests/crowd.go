@@ -29,6 +29,7 @@ type meeting struct {
 	Target  target
 	Clients int
 	Gap     time.Duration
+	AtOnce  int // the most first requests in flight
 }
 
 // A load has each client make a request about once in each Period.
@@ -88,9 +89,12 @@ func (c *crowd) meet(ctx context.Context, m meeting) (outcome, error) {
 			return outcome{}, err
 		}
 	}
+	inFlight := make(chan struct{}, m.AtOnce)
 	c.inParallel(func(i int) {
 		time.Sleep(time.Duration(i) * m.Gap)
+		inFlight <- struct{}{}
 		c.request(ctx, c.clients[i])
+		<-inFlight
 	})
 	return c.finish(), nil
 }

@@ -67,7 +67,7 @@ func run() error {
 	for _, s := range subjects {
 		defer s.close()
 		fmt.Fprintln(os.Stderr, "starting", s.name)
-		if err := s.start(ctx); err != nil {
+		if err := s.start(ctx, *clientCount); err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}
 		if err := s.takeWarmUpTurn(ctx); err != nil {

@@ -12,6 +12,9 @@ import (
 	"strings"
 )
 
+// firstRequestsAtOnce keeps first requests from expiring at a backend that writes its whole state for each.
+const firstRequestsAtOnce = 64
+
 // A storeSubject is a Node.js backend in the comparison of stores.
 type storeSubject struct {
 	*subject
@@ -74,11 +77,11 @@ func compareStores(ctx context.Context) error {
 
 func (s *storeSubject) prepare(ctx context.Context) error {
 	fmt.Fprintln(os.Stderr, "starting", s.name)
-	if err := s.start(ctx); err != nil {
+	if err := s.start(ctx, firstRequestsAtOnce); err != nil {
 		return err
 	}
 	if len(s.firstContact.Failures) > 0 {
-		return fmt.Errorf("first requests failed, so raise -first: %v", s.firstContact.Failures)
+		return fmt.Errorf("first requests failed: %v", s.firstContact.Failures)
 	}
 	if _, err := s.measure(ctx, "askInTurn", sequence{Length: 2 * *turnLength, Clients: *clientCount}); err != nil {
 		return err

@@ -89,8 +89,8 @@ func chooseSubjects(names []string) (subjects []*subject, err error) {
 	return subjects, nil
 }
 
-// start runs the subject's programs, and measures the first contact of its clients.
-func (s *subject) start(ctx context.Context) error {
+// start runs the subject's programs, and measures the first contact of its clients, of which atOnce may overlap.
+func (s *subject) start(ctx context.Context, atOnce int) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
@@ -122,7 +122,8 @@ func (s *subject) start(ctx context.Context) error {
 	if s.clients, err = remote.Start(exec.Command(self, "-role", clientsRole), nil, os.Stderr); err != nil {
 		return err
 	}
-	s.firstContact, err = s.measure(ctx, "meet", meeting{Target: at, Clients: *clientCount, Gap: *firstGap})
+	first := meeting{Target: at, Clients: *clientCount, Gap: *firstGap, AtOnce: atOnce}
+	s.firstContact, err = s.measure(ctx, "meet", first)
 	return err
 }
 
