@@ -29,10 +29,17 @@ type meeting struct {
 	Target  target
 	Clients int
 	Gap     time.Duration
+	AtOnce  int // the most first requests in flight
 }
 
 // A load has each client make a request about once in each Period.
 type load struct{ Length, Period time.Duration }
+
+// A sequence has the first Clients clients take turns, with one request in flight and a Pause after each.
+type sequence struct {
+	Length, Pause time.Duration
+	Clients       int
+}
 
 // An outcome is what the clients saw in a meeting or under a load.
 type outcome struct {
@@ -46,6 +53,7 @@ type outcome struct {
 type crowd struct {
 	clients []client
 	frames  frameCounter
+	next    int // counts the requests of all sequences, so that each goes on where the last ended
 
 	mu       sync.Mutex // guards the fields below
 	delays   []time.Duration
@@ -61,6 +69,8 @@ func (c *crowd) handle(ctx context.Context, call remote.Call) (any, error) {
 		return remote.With(call, func(m meeting) (any, error) { return c.meet(ctx, m) })
 	case "ask":
 		return remote.With(call, func(l load) (any, error) { return c.ask(ctx, l), nil })
+	case "askInTurn":
+		return remote.With(call, func(s sequence) (any, error) { return c.askInTurn(ctx, s), nil })
 	}
 	return nil, remote.ErrUnknownCall
 }
@@ -79,9 +89,12 @@ func (c *crowd) meet(ctx context.Context, m meeting) (outcome, error) {
 			return outcome{}, err
 		}
 	}
+	inFlight := make(chan struct{}, m.AtOnce)
 	c.inParallel(func(i int) {
 		time.Sleep(time.Duration(i) * m.Gap)
+		inFlight <- struct{}{}
 		c.request(ctx, c.clients[i])
+		<-inFlight
 	})
 	return c.finish(), nil
 }
@@ -96,6 +109,14 @@ func (c *crowd) ask(ctx context.Context, l load) outcome {
 			pause = l.Period*2/3 + rand.N(l.Period*2/3+1)
 		}
 	})
+	return c.finish()
+}
+
+func (c *crowd) askInTurn(ctx context.Context, s sequence) outcome {
+	for end := time.Now().Add(s.Length); time.Now().Before(end); c.next++ {
+		c.request(ctx, c.clients[c.next%s.Clients])
+		time.Sleep(s.Pause)
+	}
 	return c.finish()
 }
 
