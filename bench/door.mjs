@@ -11,7 +11,7 @@ import { register } from "node:module";
 
 register("../web/test/typescript.mjs", import.meta.url);
 const { Machine } = await import("../web/src/core/machine.ts");
-const { Door } = await import("../web/src/core/module.ts");
+const { Door } = await import("../web/src/core/door.ts");
 const { Packer, unpack } = await import("../web/src/core/packed.ts");
 
 const messages = Number(process.argv[2] ?? 300_000);

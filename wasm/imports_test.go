@@ -34,6 +34,8 @@ var exports = map[string][2]int{
 	"snapshot":    {0, 1},
 	"changes":     {1, 1},
 	"restore":     {1, 1},
+	"select":      {1, 0},
+	"close":       {0, 0},
 	"output":      {0, 1},
 }
 

@@ -6,11 +6,12 @@ let constructed = 0;
 
 /** @type {WeakRef<WebAssembly.Memory>[]} The inspector does not count these. */
 const memories = [];
-const { instantiate } = WebAssembly;
-WebAssembly.instantiate = async (module, imports) => {
-  const instance = await instantiate(module, imports);
-  memories.push(new WeakRef(instance.exports.memory));
-  return instance;
+WebAssembly.Instance = class extends WebAssembly.Instance {
+  /** @param {WebAssembly.Module} module @param {WebAssembly.Imports} imports */
+  constructor(module, imports) {
+    super(module, imports);
+    memories.push(new WeakRef(this.exports.memory));
+  }
 };
 
 /** @param {DurableObjectState} ctx @returns {(value: string) => void} */

@@ -6,9 +6,9 @@ import { HyrouteError } from "./base/errors.ts";
 import type { Event } from "./base/lines.ts";
 import { badOption, defaultDeadline } from "./base/options.ts";
 import type { Hibernation } from "./base/resource.ts";
+import type { Door } from "./core/door.ts";
 import type { Loop } from "./core/loop.ts";
 import { hasAllParts, Machine } from "./core/machine.ts";
-import type { Door } from "./core/module.ts";
 import type { Outbox, Posted } from "./core/outbox.ts";
 import type { Runtime } from "./runtime.ts";
 import { type NodeUrls, start } from "./startup.ts";
@@ -176,6 +176,7 @@ export class StoredSession implements SavedSession {
         `deploy-node-stub stub=${resume.stub} domain=${domain}\nwake at=${resume.wake || 1}\n`,
       ];
     } catch (cause) {
+      door.close();
       throw storeError("open", cause);
     }
   }

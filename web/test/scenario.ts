@@ -1,6 +1,6 @@
 import { fromHex } from "../src/base/bytes.ts";
 import type { Event } from "../src/base/lines.ts";
-import { Door } from "../src/core/module.ts";
+import { Door } from "../src/core/door.ts";
 import { Packer } from "../src/core/packed.ts";
 import { effectsOf } from "../src/core/trace.ts";
 import { decode, encode } from "../src/core/wire.ts";

@@ -174,7 +174,10 @@ export class Client {
 
   /** Starts the core. */
   run(...core: Parameters<Loop["run"]>): void {
-    if (this.ended) return;
+    if (this.ended) {
+      core[0].close();
+      return;
+    }
     this.#outbox.run();
     this.loop.run(...core);
     this.readiness.changed();

@@ -90,7 +90,7 @@ export class Loop {
    * before them, where the machine has a former life, whose clock goes on at `now`.
    */
   run(machine: Machine, line: string, effects: string, trace?: Trace, first?: Event, now = 0): void {
-    if (this.#stopped) return;
+    if (this.#stopped) return machine.close();
     this.#trace = trace;
     this.#machine = machine;
     this.#start = clock.now() - now;
@@ -117,6 +117,7 @@ export class Loop {
 
   /** Drops the core and all queued events. `run` may be called again. */
   reset(): void {
+    this.#machine?.close();
     this.#machine = undefined;
     this.#queue = new Packer(maxBatch);
     this.#early.clear();

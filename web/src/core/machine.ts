@@ -1,5 +1,5 @@
 import type { Bytes } from "../base/bytes.ts";
-import { Door } from "./module.ts";
+import { Door } from "./door.ts";
 import { unpack, withDefinitions, type Batch, type Performer } from "./packed.ts";
 
 const minJournal = 1024 * 1024;
@@ -15,6 +15,7 @@ export function hasAllParts(record: Bytes): boolean {
 /**
  * The machine, and what it takes to make it anew after a trap: the line that it was made from or its last snapshot, and the frames since.
  * The machine is deterministic, so playing them again gives the same machine; the frame that broke it is not among them.
+ * A machine that has only lost its shared instance does that by itself, at its next call.
  */
 export class Machine {
   /** What the machine's handles mean. */
@@ -30,6 +31,7 @@ export class Machine {
   #resetDue = false;
   // The core was revived from a snapshot alone, so the next frame must define the handles.
   #lacksHandles = false;
+  #closed = false;
   #size = 0;
   #limit = minJournal;
 
@@ -40,19 +42,23 @@ export class Machine {
 
   /** Makes a machine from an `open` line or a snapshot. Returns it with the effects of its start. Throws Refused or Trap. */
   static open(door: Door, base: string | Bytes): [Machine, string] {
-    const effects = door.begin(base);
-    return [new Machine(door, base), effects];
+    try {
+      return [new Machine(door, base), door.begin(base)];
+    } catch (error) {
+      door.close();
+      throw error;
+    }
   }
 
   /** Its whole state, which also replaces the journal. Throws Trap. */
   snapshot(): Bytes {
-    this.#rebase(this.#door.snapshot());
+    this.#rebase(this.#core().snapshot());
     return this.#base as Bytes;
   }
 
   /** A record of what has changed since the last one. The first of a new or revived machine has all parts. Throws Trap. */
   changes(all: boolean): Bytes {
-    const record = this.#door.changes(all);
+    const record = this.#core().changes(all);
     if (hasAllParts(record)) this.#rebase(record);
     return record;
   }
@@ -61,7 +67,8 @@ export class Machine {
   step(batch: Batch, now: number): Bytes {
     this.#resetDue ||= batch.resets;
     const frame = batch.frame(now, this.#resetDue);
-    const effects = this.#door.stepPacked(this.#lacksHandles ? withDefinitions(frame, this.#defined) : frame);
+    const door = this.#core();
+    const effects = door.stepPacked(this.#lacksHandles ? withDefinitions(frame, this.#defined) : frame);
     this.#lacksHandles = false;
     this.#keep(frame);
     if (this.#resetDue) this.#defined = [];
@@ -72,7 +79,7 @@ export class Machine {
 
   /** Makes a new snapshot if so much happened since the last one that it pays. Throws Trap. */
   save(): void {
-    if (this.#size < this.#limit) return;
+    if (this.#size < this.#limit || this.#closed) return;
     // Should taking it break the machine, revive goes by the one before, and the next try is far away.
     this.#limit = 2 * this.#size;
     this.snapshot();
@@ -81,6 +88,22 @@ export class Machine {
   /** Makes it anew, as it was before the frame that broke it. Throws if that can not be done. */
   async revive(): Promise<void> {
     const door = await Door.make(this.#door.module);
+    if (!this.#closed) this.#replay(door);
+  }
+
+  /** Frees it. It must not be called again. */
+  close(): void {
+    this.#closed = true;
+    this.#door.close();
+  }
+
+  #core(): Door {
+    if (this.#door.lost) this.#replay(this.#door);
+    return this.#door;
+  }
+
+  #replay(door: Door): void {
+    this.#door = door;
     door.begin(this.#base);
     this.names.length = 0;
     // Their effects were carried out long ago; only what the handles mean is of use.
@@ -91,7 +114,6 @@ export class Machine {
       at = end;
     }
     this.#lacksHandles = this.#ends.length === 0;
-    this.#door = door;
   }
 
   #rebase(state: Bytes): void {

@@ -1,6 +1,7 @@
 import { download } from "../base/download.ts";
 import { HyrouteError } from "../base/errors.ts";
-import { checkAllowed, compile, Door, isWorkerd, type ModuleSource, Unavailable } from "./module.ts";
+import { Door } from "./door.ts";
+import { checkAllowed, compile, isWorkerd, type ModuleSource, Unavailable } from "./module.ts";
 
 // About 8 s, which is within the default `readyTimeout`. A page cannot tell a network failure from a refusal by CORS.
 const maxRetries = 5;

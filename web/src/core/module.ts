@@ -3,9 +3,7 @@ import { byDeadline } from "../base/deadline.ts";
 import { typeName } from "../base/capture.ts";
 import { resolveViteUrl } from "./vite-url.ts";
 import { HyrouteError } from "../base/errors.ts";
-import { Wasi } from "./wasi.ts";
 
-const abiVersion = 9;
 const maxSilence = 10_000;
 const advice = "Put the file beside the script, or give its location with connect(url, { module })";
 
@@ -135,110 +133,4 @@ function readFile(url: URL): Bytes | undefined {
   if (url.protocol !== "file:") return undefined;
   const node = (globalThis as { process?: { getBuiltinModule?: (name: string) => { readFileSync: (url: URL) => Bytes } } }).process;
   return node?.getBuiltinModule?.("node:fs").readFileSync(url);
-}
-
-interface Exports {
-  memory: WebAssembly.Memory;
-  _initialize(): void;
-  abi_version(): number;
-  input(size: number): number;
-  output(): number;
-  open(length: number): number;
-  step(length: number): number;
-  step_packed(length: number): number;
-  snapshot(): number;
-  changes(all: number): number;
-  restore(length: number): number;
-}
-
-const decoder = new TextDecoder();
-
-/** One instance of the module: the doors of wasm/ABI.md. Each call throws Refused or Trap; after a Trap, only Trap. */
-export class Door {
-  readonly module: CompiledModule;
-  readonly #exports: Exports;
-  readonly #wasi: Wasi;
-  #dead = false;
-
-  private constructor(module: WebAssembly.Module, exports: Exports, wasi: Wasi) {
-    this.module = module;
-    this.#exports = exports;
-    this.#wasi = wasi;
-  }
-
-  /** Makes an instance. */
-  static async make(module: CompiledModule): Promise<Door> {
-    const wasi = new Wasi(module);
-    const instance = await WebAssembly.instantiate(module, wasi.imports);
-    const exports = instance.exports as unknown as Exports;
-    wasi.attach(exports.memory);
-    const door = new Door(module, exports, wasi);
-    return door.#guard(() => {
-      exports._initialize();
-      const version = exports.abi_version();
-      if (version !== abiVersion) throw new HyrouteError("module", `hyroute.wasm has ABI version ${version}, but this package needs ${abiVersion}: use the file that came with the package`);
-      return door;
-    });
-  }
-
-  /** Makes the machine from an `open` line or its whole state. Returns the effects of its start. */
-  begin(base: string | Bytes): string {
-    return this.#text(() => {
-      const size = this.#write(base);
-      return typeof base === "string" ? this.#exports.open(size) : this.#exports.restore(size);
-    });
-  }
-
-  /** Steps the machine with one frame. Returns its effects. */
-  step(frame: string): string {
-    return this.#text(() => this.#exports.step(this.#write(frame)));
-  }
-
-  /** Steps the machine with a packed frame. Returns its packed effects, good until the next call. */
-  stepPacked(frame: Bytes): Bytes {
-    return this.#guard(() => this.#output(this.#exports.step_packed(this.#write(frame))));
-  }
-
-  /** The machine's whole state. */
-  snapshot(): Bytes {
-    return this.#guard(() => this.#output(this.#exports.snapshot()).slice());
-  }
-
-  /** A record of the parts of its state that have changed since the last record, or of all. */
-  changes(all: boolean): Bytes {
-    return this.#guard(() => this.#output(this.#exports.changes(Number(all))).slice());
-  }
-
-  #text(call: () => number): string {
-    return this.#guard(() => decoder.decode(this.#output(call())));
-  }
-
-  // The view is taken after input(), which may grow the memory. Lines are ASCII, and a loop over them beats TextEncoder.
-  #write(input: string | Bytes): number {
-    const { length } = input;
-    const at = this.#exports.input(length) >>> 0;
-    if (at === 0) throw new Refused(`an input of ${length} bytes exceeds the core's limit`);
-    const view = new Uint8Array(this.#exports.memory.buffer as ArrayBuffer, at, length);
-    if (typeof input === "string") for (let i = 0; i < length; i++) view[i] = input.charCodeAt(i);
-    else view.set(input);
-    return length;
-  }
-
-  #output(length: number): Bytes {
-    const at = this.#exports.output() >>> 0;
-    const bytes = new Uint8Array(this.#exports.memory.buffer as ArrayBuffer, at, Math.abs(length));
-    if (length < 0) throw new Refused(decoder.decode(bytes));
-    return bytes;
-  }
-
-  #guard<T>(call: () => T): T {
-    if (this.#dead) throw new Trap("the core has already crashed");
-    try {
-      return call();
-    } catch (error) {
-      if (error instanceof Refused || error instanceof HyrouteError) throw error;
-      this.#dead = true;
-      throw new Trap(`the core crashed: ${error instanceof Error ? error.message : String(error)} ${this.#wasi.said}`.trim(), { cause: error });
-    }
-  }
 }

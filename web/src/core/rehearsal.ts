@@ -1,5 +1,5 @@
 import type { Effect, Event } from "../base/lines.ts";
-import { Door } from "./module.ts";
+import { Door } from "./door.ts";
 import { Packer, unpack } from "./packed.ts";
 
 const node = 1; // the stub that a machine deploys first
@@ -59,5 +59,6 @@ export async function rehearse(module: WebAssembly.Module): Promise<{ delivered:
       });
     });
   }
+  for (const { door } of ends) door.close();
   return done;
 }

@@ -6,9 +6,9 @@ import type { Event } from "../base/lines.ts";
 import type { Message, Sent } from "../base/message.ts";
 import type { Hibernation } from "../base/resource.ts";
 import { probeId } from "../core/call.ts";
+import type { Door } from "../core/door.ts";
 import type { Loop } from "../core/loop.ts";
 import type { Machine } from "../core/machine.ts";
-import type { Door } from "../core/module.ts";
 import type { Outbox, OutboxState, Posted } from "../core/outbox.ts";
 import type { KeyStorage } from "../transport/encryption/encrypted-relay.ts";
 

@@ -9,7 +9,8 @@ import { HyrouteError } from "../../src/base/errors.ts";
 import type { Effect, Event } from "../../src/base/lines.ts";
 import { Loop } from "../../src/core/loop.ts";
 import { Machine } from "../../src/core/machine.ts";
-import { compile, Door, Refused, Trap } from "../../src/core/module.ts";
+import { Door } from "../../src/core/door.ts";
+import { compile, Refused, Trap } from "../../src/core/module.ts";
 import { Packer, unpack } from "../../src/core/packed.ts";
 import { rehearse } from "../../src/core/rehearsal.ts";
 import { effectsOf } from "../../src/core/trace.ts";
@@ -83,6 +84,60 @@ test("a machine that broke is dead, and revived as it was before", async () => {
   otherStep(1, [registered(alice), registered(carol)]);
   step = body(machine); // what the poison frame defined is lost with it
   assert.equal(step(3, [posted(2, carol)]), otherStep(3, [posted(2, carol)]), "as one that never met the poison");
+});
+
+test("machines that share an instance behave as if each had its own, through traps, sweeps and closes", async (t) => {
+  t.mock.timers.enable({ apis: ["Date"], now: Date.now() });
+  Object.assign(globalThis, { WebSocketPair: true }); // only workerd sweeps
+  t.after(() => Reflect.deleteProperty(globalThis, "WebSocketPair"));
+  const alone = async () => {
+    Object.assign(globalThis, { document: {} }); // a page shares nothing
+    return (await make(open).finally(() => Reflect.deleteProperty(globalThis, "document")))[0];
+  };
+  const pair = async () => {
+    const machines = [(await make(open))[0], await alone()];
+    const steps = machines.map(body);
+    for (const step of steps) step(1, [registered(alice), registered(carol)]);
+    return { machines, steps };
+  };
+  const random = new Random(1);
+  const pairs = [await pair(), await pair(), await pair()];
+  for (let n = 2; n < 300; n++) {
+    const at = random.below(pairs.length);
+    const { machines, steps } = pairs[at]!;
+    const action = random.below(20);
+    if (action === 0) {
+      const [culprit] = await make(open);
+      assert.throws(() => body(culprit)(n, [registered(alice), posted(1, poison)]), Trap);
+    } else if (action < 4) {
+      t.mock.timers.tick(15_000);
+      (await make(open))[0].close();
+    } else if (action === 4) {
+      machines[0]!.close();
+      pairs[at] = await pair();
+    } else if (action < 7) assert.deepEqual(machines[0]!.snapshot(), machines[1]!.snapshot());
+    else {
+      const event = posted(n, random.pick([carol, `hyperty://a.example/absent${n % 7}`]));
+      assert.equal(steps[0]!(n, [event]), steps[1]!(n, [event]));
+    }
+  }
+});
+
+test("cores that were closed, or that workerd has abandoned, leave no memory behind", async (t) => {
+  const own = await compile(readFileSync(join(folder, "trap.wasm")));
+  const made = t.mock.method(WebAssembly, "Instance");
+  t.mock.timers.enable({ apis: ["Date"], now: Date.now() });
+  Object.assign(globalThis, { WebSocketPair: true });
+  t.after(() => Reflect.deleteProperty(globalThis, "WebSocketPair"));
+  for (let n = 0; n < 6000; n++) {
+    const [machine] = Machine.open(await Door.make(own), open);
+    body(machine)(1, [registered(alice)]);
+    if (n < 3000) machine.close();
+    else t.mock.timers.tick(200);
+  }
+  assert.equal(made.mock.callCount(), 1);
+  const { memory } = made.mock.calls[0]!.result!.exports as { memory: WebAssembly.Memory };
+  assert.ok(memory.buffer.byteLength < 20e6, `${memory.buffer.byteLength} bytes`);
 });
 
 test("a machine is revived from a snapshot taken on the way", async () => {
