@@ -24,8 +24,13 @@ type peerTable struct {
 	changes  snapshot.List
 }
 
-// marked returns its argument, which may be nil. Entries pass through it on their way from a map to a change.
-func (t *peerTable) marked(p *peerConn) *peerConn {
+// find returns and marks the entry for a peer, or returns nil.
+func (t *peerTable) find(peer address.Address) *peerConn { return marked(t.byPeer[peer]) }
+
+// findStub is find for the stub of an attempt or connection.
+func (t *peerTable) findStub(stub uint64) *peerConn { return marked(t.byStub[stub]) }
+
+func marked(p *peerConn) *peerConn {
 	if p != nil {
 		p.mark()
 	}
@@ -41,12 +46,12 @@ func (t *peerTable) all() []*peerConn {
 	return all
 }
 
-// open finds or creates the entry for a peer.
+// open finds or creates the entry for a peer, and marks it.
 func (t *peerTable) open(peer address.Address) *peerConn {
-	if t.last != nil && t.last.peer == peer {
-		return t.marked(t.last)
+	p := t.last
+	if p == nil || p.peer != peer {
+		p = t.byPeer[peer]
 	}
-	p := t.byPeer[peer]
 	if p == nil {
 		if len(t.byPeer) >= t.numbers.Peerings {
 			t.evict()
@@ -56,7 +61,8 @@ func (t *peerTable) open(peer address.Address) *peerConn {
 		t.byPeer[peer] = p
 	}
 	t.last = p
-	return t.marked(p)
+	p.mark()
+	return p
 }
 
 // evict forgets the older half of the unused entries.
@@ -140,7 +146,7 @@ func (t *peerTable) signalReceived(ev *SignalReceived) {
 	if !ev.Peer.IsRuntime() || ev.Peer == t.config.Runtime || ev.Attempt == 0 {
 		return
 	}
-	switch p := t.marked(t.byPeer[ev.Peer]); {
+	switch p := t.find(ev.Peer); {
 	case ev.Kind != "offer":
 		if p != nil && p.attempt == ev.Attempt {
 			p.signalled(ev.Kind)
@@ -179,7 +185,7 @@ func (t *peerTable) accept(peer address.Address) bool {
 }
 
 func (t *peerTable) stubChanged(ev *StubChanged) {
-	switch p := t.marked(t.byStub[ev.Stub]); {
+	switch p := t.findStub(ev.Stub); {
 	case p == nil:
 	case ev.Status == StatusLive && p.phase != connected:
 		p.opened()
@@ -195,7 +201,7 @@ func (t *peerTable) stubChanged(ev *StubChanged) {
 
 // closeSurplus closes a connection that the session layer no longer wants.
 func (t *peerTable) closeSurplus(stub uint64) {
-	if p := t.marked(t.byStub[stub]); p != nil {
+	if p := t.findStub(stub); p != nil {
 		p.signal("bye")
 		p.fail("surplus")
 	} else {
@@ -204,7 +210,7 @@ func (t *peerTable) closeSurplus(stub uint64) {
 }
 
 func (t *peerTable) restartICE(stub uint64) {
-	p := t.marked(t.byStub[stub])
+	p := t.findStub(stub)
 	if p == nil {
 		return
 	}
@@ -223,7 +229,7 @@ func (t *peerTable) pathChanged(a *session.Preferred) {
 
 // presenceChanged stops dialling a peer that is offline, and dials again when it returns.
 func (t *peerTable) presenceChanged(peer address.Address, online bool) {
-	switch p := t.marked(t.byPeer[peer]); {
+	switch p := t.find(peer); {
 	case p == nil || p.refused:
 	case !online && p.phase == dialing:
 		p.withdrawOffer()
@@ -239,7 +245,8 @@ func (t *peerTable) presenceChanged(peer address.Address, online bool) {
 func (t *peerTable) advertise(name address.Address) {
 	for _, p := range inOrder(t.byStub) {
 		if p.phase == connected {
-			t.marked(p).advertise(name)
+			p.mark()
+			p.advertise(name)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/records"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
@@ -209,6 +210,17 @@ func TestEveryWaitHasADeadline(t *testing.T) {
 func TestNoEventMakesStepFail(t *testing.T) {
 	for seed := range tier.EachSeed(seeds) {
 		play(t, seed+10_000, func(*Engine, Instant, []Event, []Effect) {})
+	}
+}
+
+func TestRecordsAddUpAfterAnyEvent(t *testing.T) {
+	for seed := range tier.EachSeed(seeds / 4) {
+		var checker records.Checker
+		play(t, seed, func(e *Engine, now Instant, _ []Event, _ []Effect) {
+			if err := checker.Check(e); err != nil {
+				t.Fatalf("seed %d, at %d: %v", seed, now, err)
+			}
+		})
 	}
 }
 

@@ -2,6 +2,7 @@ package session
 
 import (
 	"github.com/hyroute/hyroute/internal/testbed/records"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
@@ -10,7 +11,7 @@ type recorder struct {
 	table   *Table
 	series  snapshot.Series
 	checker records.Checker
-	skipped int // steps since the last record
+	steps   int
 }
 
 func (r *recorder) Changes(buffer []byte, all bool) []byte {
@@ -23,18 +24,31 @@ func (r *recorder) SnapshotInto(buffer []byte) []byte {
 	return snapshot.Seal(c.Bytes())
 }
 
-// bytesPerStep keeps long transfers fast: a larger table is checked only after several steps.
-const bytesPerStep = 2000
+// A recorder checks each step of a table's early life. Later it checks each step of only some periods, and the fewer the
+// larger the table is, or long transfers would take minutes.
+const (
+	earlySteps  = 512
+	periodSteps = 32
+	smallTable  = 2000 // bytes
+)
+
+func (r *recorder) due() bool {
+	size := r.checker.Size() / smallTable
+	periods := 1 + size*size
+	if r.steps > earlySteps && !tier.IsLong() {
+		periods *= 8
+	}
+	return r.steps/periodSteps%periods == 0
+}
 
 // check fails unless the table's records add up to its snapshot. Another table than the last one begins a new series.
 func (r *recorder) check(table *Table) error {
 	if r.table != table {
 		*r = recorder{table: table}
 	}
-	r.skipped++
-	if n := r.checker.Size() / bytesPerStep; r.skipped < n*n {
+	r.steps++
+	if !r.due() {
 		return nil
 	}
-	r.skipped = 0
 	return r.checker.Check(r)
 }
