@@ -110,6 +110,8 @@ func native(p *door.Port, name string, in []byte, length int32) (int32, []byte) 
 		n = p.Restore(length)
 	case "snapshot":
 		n = p.Snapshot()
+	case "changes":
+		n = p.Changes(length)
 	}
 	return n, bytes.Clone(p.Output()[:max(n, -n)])
 }
@@ -148,6 +150,10 @@ func playRecords(t *testing.T, l *loaded, in []byte) {
 		}
 		if name == "snapshot" && n >= 0 {
 			snapshot = out
+		}
+		n, out = running.call("changes", nil, 0)
+		if wantN, wantOut = native(port, "changes", nil, 0); n != wantN || !bytes.Equal(out, wantOut) {
+			t.Fatalf("after %s of %q: the module's record is %q, the native door's %q", name, data, out, wantOut)
 		}
 	}
 }

@@ -45,6 +45,24 @@ func TestOldSessionsOfAbsentPeersAreLimited(t *testing.T) {
 	}
 }
 
+// A record has all sessions with a peer, so its old lanes must go even if the table has room for them.
+func TestOldLanesAreLimitedInACompactTable(t *testing.T) {
+	p := newPair(t)
+	s := p.sides[0]
+	s.numbers.Compact()
+	for i := range 3 * s.numbers.DormantLanes {
+		p.postOn(fmt.Sprint(i), 0, uint64(i+1), 1)
+		p.until(p.now + 100)
+	}
+	p.until(p.now + 10_000)
+	p.now += sweepEvery
+	s.Advance(p.now)
+	p.run(0)
+	if got := s.sessions.Len(); got != s.numbers.DormantLanes {
+		t.Errorf("%d sessions, want %d", got, s.numbers.DormantLanes)
+	}
+}
+
 func TestUnusedSessionSurvivesManyRestarts(t *testing.T) {
 	p := newPair(t)
 	p.both(1, 10)

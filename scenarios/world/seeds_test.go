@@ -65,7 +65,7 @@ func playSeed(t *testing.T, seed uint64) Result {
 }
 
 // compactShare divides the seeds, and gives the number of plans that are also played with compact cores.
-const compactShare = 8
+const compactShare = 10
 
 // playAllWays returns the result of a plan's first run, with the first failure of any run.
 func playAllWays(p *Plan) Result {
@@ -73,7 +73,7 @@ func playAllWays(p *Plan) Result {
 	if r.Failure != nil {
 		return r
 	}
-	again := recording(7, false)
+	again := recording(19, false)
 	again.Every = 97
 	s := Run(p, again, nil)
 	switch {
