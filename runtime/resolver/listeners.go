@@ -26,8 +26,6 @@ func (l *listeners) has(a address.Address) bool {
 	return l.buckets[a.Hash()%uint32(len(l.buckets))] > 0 && l.at[a] != 0
 }
 
-func (l *listeners) older(a, b address.Address) bool { return l.at[a] < l.at[b] }
-
 func (l *listeners) mark(a address.Address) {
 	if l.changes.Tracked() { // the mark allocates a copy of a
 		l.changes.Mark(l.at[a], a)
@@ -75,16 +73,12 @@ func (r *Resolver) ListensAt(a address.Address) bool { return r.local.at[a] != 0
 func (r *Resolver) Listeners() int { return len(r.local.at) }
 
 // Listening returns the addresses of all listeners, sorted.
-func (r *Resolver) Listening() []address.Address { return r.local.sorted(address.Address.Less) }
-
-func (l *listeners) sorted(less func(a, b address.Address) bool) []address.Address {
-	all := make([]address.Address, 0, len(l.at))
-	for a := range l.at {
+func (r *Resolver) Listening() []address.Address {
+	all := make([]address.Address, 0, len(r.local.at))
+	for a := range r.local.at {
 		all = append(all, a)
 	}
-	order.Sort(len(all), func(i, j int) bool { return less(all[i], all[j]) }, func(i, j int) {
-		all[i], all[j] = all[j], all[i]
-	})
+	order.Sort(len(all), func(i, j int) bool { return all[i].Less(all[j]) }, func(i, j int) { all[i], all[j] = all[j], all[i] })
 	return all
 }
 

@@ -56,9 +56,9 @@ func (r *Resolver) SnapshotListeners(c *snapshot.Codec) {
 			r.Listen(a)
 		}
 	} else if n > 0 {
-		for _, a = range l.sorted(l.older) {
-			c.Part(l.at[a])
-			c.Address(&a)
+		for _, x := range l.oldestFirst() {
+			c.Part(x.key)
+			c.Address(&x.address)
 		}
 	}
 	for _, m := range marked {
@@ -68,6 +68,22 @@ func (r *Resolver) SnapshotListeners(c *snapshot.Codec) {
 		}
 	}
 	c.Cut()
+}
+
+type keyedListener struct {
+	address address.Address
+	key     uint64
+}
+
+func (l *listeners) oldestFirst() []keyedListener {
+	all := make([]keyedListener, 0, len(l.at))
+	for a, key := range l.at {
+		all = append(all, keyedListener{a, key})
+	}
+	order.Sort(len(all), func(i, j int) bool { return all[i].key < all[j].key }, func(i, j int) {
+		all[i], all[j] = all[j], all[i]
+	})
+	return all
 }
 
 // Snapshot writes or reads the inquiry.

@@ -1,6 +1,6 @@
 // Package snapshot serializes the core's state. A Codec either writes or reads, so each type has one function for both
-// directions, and the two cannot disagree. Seal and Unseal add and verify a checksum. A Codec is not safe for
-// concurrent use.
+// directions, and the two cannot disagree. Seal and Unseal add and verify a checksum. A Series writes only the parts
+// that have changed, and Open joins them again. A Codec is not safe for concurrent use.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 package snapshot

@@ -87,7 +87,7 @@ func (d *Door) Snapshot() ([]byte, error) {
 	return d.out, nil
 }
 
-// Changes returns the core's next record.
+// Changes returns the core's next record; see engine.Engine.Changes.
 func (d *Door) Changes(all bool) ([]byte, error) {
 	if d.core == nil {
 		return nil, errClosed
@@ -98,7 +98,7 @@ func (d *Door) Changes(all bool) ([]byte, error) {
 
 func (d *Door) compact() bool { return d.core != nil && d.core.Compact() }
 
-// Restore creates a core from the result of Snapshot, replacing any previous core.
+// Restore creates a core from a snapshot or a series of records, replacing any previous core.
 func (d *Door) Restore(snapshot []byte) error {
 	machine, err := engine.Restore(snapshot)
 	if err != nil {

@@ -47,6 +47,34 @@ func inputs(t testing.TB) (all [][]string) {
 	return all
 }
 
+func TestRecordsRestoreTheStateOfEachScenario(t *testing.T) {
+	for _, steps := range inputs(t) {
+		var original, restored Door
+		if _, err := original.Changes(false); err == nil {
+			t.Fatal("a record without a core")
+		}
+		if _, err := original.Open([]byte(steps[0])); err != nil {
+			continue
+		}
+		var series []byte
+		for _, frame := range steps[1:] {
+			_, _ = original.Step([]byte(frame)) // some scenarios have frames that are refused
+			record, _ := original.Changes(false)
+			series = append(series, record...)
+			if err := restored.Restore(series); err != nil {
+				t.Fatalf("after %q: %v", frame, err)
+			}
+			want, _ := original.Snapshot()
+			if got, _ := restored.Snapshot(); !bytes.Equal(got, want) {
+				t.Fatalf("after %q, the records restore another state", frame)
+			}
+			if first, _ := restored.Changes(false); first[0] != 0 || first[1] != 1 {
+				t.Fatalf("the first record of a restored core begins with %x", first[:2])
+			}
+		}
+	}
+}
+
 // live gives a life to one machine, and each step of it also to one that was restored just before. They must answer
 // alike: a trap costs nothing but its own frame only if a snapshot is the whole state.
 func live(t *testing.T, steps []string) {
