@@ -138,7 +138,7 @@ func (r *registrar) nodeSocketLost(n *nodeConn) {
 			d.job = 0
 		}
 	}
-	for _, reg := range r.active {
+	for _, reg := range inOrder(r.active) {
 		if reg.node != n {
 			continue
 		}

@@ -2,7 +2,7 @@ package door
 
 // MaxInput is the maximum input size in bytes. It holds the records of a full table of sessions, which may be twice as
 // long as its snapshot.
-const MaxInput = 512 << 20
+const MaxInput = 256 << 20
 
 // Port wraps a Door with the input and output buffers that the host shares with the module. Its methods implement the
 // exports of the same names. A method that returns an int32 returns the length of the output, or on failure the negated
