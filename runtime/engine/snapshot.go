@@ -47,9 +47,9 @@ func (e *Engine) write(c *snapshot.Codec) {
 	e.snapshot(c)
 }
 
-// Restore builds an Engine from the result of Snapshot, or from a whole record of Changes and those that followed it. It
-// fails if the bytes are damaged or have an unsupported format version. If the host has restarted as well, it must then
-// pass a Restored event.
+// Restore builds an Engine from the result of Snapshot, or from a whole record of Changes and those that followed it.
+// It fails if the bytes are damaged or have an unsupported format version. If the host has restarted as well, it must
+// then pass a Restored event.
 func Restore(b []byte) (*Engine, error) {
 	b, err := snapshot.Open(b)
 	if err != nil {

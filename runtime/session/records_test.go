@@ -24,8 +24,8 @@ func (r *recorder) SnapshotInto(buffer []byte) []byte {
 	return snapshot.Seal(c.Bytes())
 }
 
-// A recorder checks each step of a table's early life. Later it checks each step of only some periods, and the fewer the
-// larger the table is, or long transfers would take minutes.
+// A recorder checks each step of a table's early life. Later it checks each step of only some periods, and the fewer
+// the larger the table is, or long transfers would take minutes.
 const (
 	earlySteps  = 512
 	periodSteps = 32

@@ -80,7 +80,10 @@ func playAllWays(p *Plan) Result {
 	case s.Failure != nil:
 		r.Failure = s.Failure
 	case s.Hash != r.Hash:
-		r.Failure = &Failure{Rule: "same-in-same-out", Text: "two runs of this plan, the second with restored machines, give different traces"}
+		r.Failure = &Failure{
+			Rule: "same-in-same-out",
+			Text: "two runs of this plan, the second with restored machines, give different traces",
+		}
 	case p.Seed%compactShare == 0:
 		r.Failure = Run(p, recording(1, true), nil).Failure
 	}
