@@ -276,7 +276,7 @@ idle-%:
 
 ## Benchmarks
 
-bench: ## run benchmarks; BENCH=p2p, door, machine, edge, yjs, requests, destinations or node (see bench/README.md)
+bench: ## run benchmarks; BENCH=p2p, door, machine, edge, yjs, requests, stores, destinations or node (see bench/README.md)
 	@bench/run
 
 bench/dist/.built: bench/$(installed) web/dist/.built $(call sources,bench,-name '*.js' -o -name '*.mjs')

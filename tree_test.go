@@ -45,8 +45,8 @@ var mayImport = map[string][]string{
 	"runtime/names":    {},
 	"runtime/order":    {},
 	"runtime/pool":     {},
-	"runtime/random":   {"runtime/address", "runtime/snapshot"},
-	"runtime/snapshot": {"runtime/address"},
+	"runtime/random":   {"runtime/address", "runtime/order", "runtime/snapshot"},
+	"runtime/snapshot": {"runtime/address", "runtime/order"},
 
 	"runtime/address":  {},
 	"runtime/jsontext": {},

@@ -17,6 +17,7 @@ import { pathToFileURL } from "node:url";
  * @property {string} checkout
  * @property {string} store
  * @property {number} pending
+ * @property {boolean} unawaited
  */
 
 const absentPeers = 100;
@@ -42,15 +43,16 @@ const backends = {
     await connection.flush();
   },
 
-  async hyroute({ address, queue, checkout, store, pending }) {
+  async hyroute({ address, queue, checkout, store, pending, unawaited }) {
     const { resolve } = createRequire(resolvePath(checkout, "web/package.json"));
     const load = (entry) => import(pathToFileURL(resolve(entry)).href);
     const { connect } = await load("hyroute");
     const options = { domain: "localhost", name: "backend" };
     if (store) options.store = (await load("hyroute/node")).fileStore(store);
     const me = await connect(`ws://${address}/ws`, options);
-    // As the server in docs/socket-io.md.
-    me.on("message", async (message) => message.reply(message.value), { concurrency: 64 });
+    // The second is as the server in docs/socket-io.md.
+    if (unawaited) me.on("message", (message) => void message.reply(message.value));
+    else me.on("message", async (message) => message.reply(message.value), { concurrency: 64 });
     if (queue) await me.queue("backend").consume((message) => message.reply(message.value), { concurrency: 64 });
     await me.ready;
     for (let i = 0; i < pending; i++) {

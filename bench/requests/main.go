@@ -33,6 +33,7 @@ var (
 	hyroutePath  = flag.String("hyroute", "../bin/hyroute", "the `binary` of the node")
 	stores       = flag.Bool("stores", false, "compare Node.js backends with and without a file store instead")
 	pause        = flag.Duration("pause", 0, "with -stores, the time between an answer and the next request")
+	unawaited    = flag.Bool("unawaited", false, "the Node.js backend's listener does not wait for its reply's delivery")
 	otherPath    = flag.String("other", "", "with -stores, a built `checkout` whose package is measured too")
 	role         = flag.String("role", "", "used by the command for its own child processes")
 )

@@ -21,7 +21,7 @@ import {
   resumedTrace,
   type SavedSession,
 } from "./storage/saved-session.ts";
-import { SessionRecords, type SessionState } from "./storage/session-records.ts";
+import { type CommitHeader, SessionRecords, type SessionState } from "./storage/session-records.ts";
 import { type Store, storeError } from "./storage/store.ts";
 
 const farewell = '"to":"mn:/session"}';
@@ -236,24 +236,40 @@ export class StoredSession implements SavedSession {
 
   #writeState(): boolean {
     const { loop, options } = this.client;
-    const wantsAll = this.#records.series.wantsAll || !!this.keys?.wantsAll;
-    const take = (machine: Machine): Bytes => machine.changes(wantsAll);
+    const take = (machine: Machine): Bytes => machine.changes(this.#wantsAll());
     // With events queued, the outbox is ahead of the core.
     const core = loop.waiting.length === 0 && !this.#hooks.held?.() && loop.checkpoint(take);
     if (!core) return false;
     const { url, domain, confirmed } = options.home;
     const outbox = this.#outbox;
+    const { posted, next, nextId } = outbox.state();
+    const all = hasAllParts(core.snapshot);
     this.wall = Date.now();
-    const state = { ...core, ...outbox.state(), runtime: url, domain: confirmed ? domain : undefined, wall: this.wall };
     return this.#tryWrite(() => {
-      const platform = hasAllParts(core.snapshot)
-        ? { keys: this.keys?.save(), resources: this.hibernation?.save() }
-        : { keyChanges: this.keys?.changes(), resourceEdits: this.hibernation?.saveEdits() };
-      this.#records.write({ ...state, ...platform, changedMessages: outbox.changed ?? [] });
+      const header: CommitHeader = {
+        now: core.now,
+        next,
+        nextId,
+        runtime: url,
+        domain: confirmed ? domain : undefined,
+        wall: this.wall,
+        keys: all ? this.keys?.save() : undefined,
+        resources: all ? this.hibernation?.save() : undefined,
+        keyChanges: all ? undefined : this.keys?.changes(),
+        resourceEdits: all ? undefined : this.hibernation?.saveEdits(),
+      };
+      this.#records.write(core.snapshot, header, posted, outbox.changed ?? []);
       outbox.changed = new Set();
       this.keys?.markStored();
       this.#hooks.stored?.();
     });
+  }
+
+  #wantsAll(): boolean {
+    const { series } = this.#records;
+    // Without the hook, nothing keeps a commit out of the application's transactions.
+    const mayRollBack = !!this.#store.begin && !this.#hooks.held;
+    return series.wantsAll || !!this.keys?.wantsAll || (mayRollBack && !series.intact);
   }
 
   #tryWrite(write: () => void): boolean {

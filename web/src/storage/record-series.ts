@@ -7,6 +7,9 @@ import type { Store } from "./store.ts";
 const latestFormat = 3;
 // A smaller state is always written whole, and a series ends this much before it is as large as its state.
 const smallState = 8 * 1024;
+// A store without transactions pays nothing for its number of records, so its series are up to this much longer.
+const extraStates = 3;
+const maxExtraBytes = 16 * 1024 * 1024;
 // No record of changes is smaller.
 const minRecordSize = 512;
 // A state that shrinks and grows again does not pay for deleting so many records.
@@ -33,7 +36,7 @@ export class RecordSeries<Header> {
   #nextSerial = Math.floor(Math.random() * 2 ** 48);
   #position = 0;
   #highest = 0;
-  // The size of the state, less that of its changes.
+  // The bytes that the series has left for changes.
   #room = 0;
 
   constructor(store: Store) {
@@ -43,6 +46,11 @@ export class RecordSeries<Header> {
   /** The next record should be a whole state. So is the first of each run, and a series never mixes versions. */
   get wantsAll(): boolean {
     return this.#room < smallState;
+  }
+
+  /** Whether the store still has the latest record, which a transaction of the application may have taken back. */
+  get intact(): boolean {
+    return this.#get(this.#position)?.[0].serial === this.serial;
   }
 
   /** Returns the state and its changes, or nothing from an empty store. */
@@ -62,7 +70,8 @@ export class RecordSeries<Header> {
       series.push(next);
     }
     // Missing last records leave a valid older state. Peers notice that, as they do an old copy of the store.
-    if (this.#follower(serial, series.length + 1)) damaged(keyAt(series.length));
+    const after = series.length + 1;
+    if (this.#leftover(after)?.serial === serial + after) damaged(keyAt(series.length));
     this.serial = serial + series.length - 1;
     this.#highest = Math.max(highest, series.length - 1);
     return series;
@@ -75,26 +84,36 @@ export class RecordSeries<Header> {
     this.#position = all ? 0 : this.#position + 1;
     this.#highest = Math.max(this.#highest, this.#position);
     // No series of this state can reach those records again.
-    while (all && this.#highest > spareRecords + size / minRecordSize) {
+    while (all && this.#highest > spareRecords + this.#roomAfter(size) / minRecordSize) {
       writes.set(keyAt(this.#highest), undefined);
       this.#highest--;
     }
-    const frame: Frame = { format: latestFormat, serial: this.serial, size, ...(all && { highest: this.#highest }) };
-    const record = encodeRecord({ ...frame, ...header }, body);
+    const frame: Frame = { format: latestFormat, serial: this.serial, size, highest: all ? this.#highest : undefined };
+    const record = encodeRecord(Object.assign(frame, header), body);
     writes.set(keyAt(this.#position), record);
-    this.#room = all ? record.length : this.#room - record.length;
+    this.#room = all ? this.#roomAfter(record.length) : this.#room - record.length;
   }
 
-  /** Adds to `writes`, which must begin a new series, the deletion of the records of changes that pass the test. */
-  erase(writes: Writes, test: (header: Header) => boolean): void {
+  /** Adds to `writes`, which must begin a new series, the emptying of the records of changes that pass the test. */
+  erase(writes: Writes, test: (header: Partial<Header>) => boolean): void {
     for (let position = 1; position <= this.#highest; position++) {
-      try {
-        const record = this.#get(position);
-        if (!record || !test(record[0])) continue;
-      } catch {
-        // A damaged record may hold anything, and nothing needs it any more.
-      }
-      writes.set(keyAt(position), undefined);
+      const header = this.#leftover(position);
+      // To delete a record, and to add it again later, would cost more rows.
+      if (!header || test(header)) writes.set(keyAt(position), encodeRecord({}, []));
+    }
+  }
+
+  #roomAfter(stateSize: number): number {
+    const isLonger = !this.#store.begin && stateSize >= smallState;
+    return stateSize + (isLonger ? Math.min(extraStates * stateSize, maxExtraBytes) : 0);
+  }
+
+  /** The header of a record that nothing needs. Undefined if it is damaged. */
+  #leftover(position: number): Partial<Frame & Header> | undefined {
+    try {
+      return this.#get(position)?.[0] ?? {};
+    } catch {
+      return undefined;
     }
   }
 

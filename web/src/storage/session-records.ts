@@ -1,8 +1,9 @@
 // The records of a store (docs/internals/stored-formats.md). They hold parts of snapshots, which a later core joins and
 // migrates. A journal of inputs would need the core that wrote it, and a deploy replaces that without notice.
-import { concat } from "../base/bytes.ts";
+import { type Bytes, concat } from "../base/bytes.ts";
 import { applyEdits, type Edit } from "../base/edits.ts";
 import { hasAllParts } from "../core/machine.ts";
+import type { Posted } from "../core/outbox.ts";
 import { decodeRecord, encodeRecord } from "./record.ts";
 import { RecordSeries, type Writes } from "./record-series.ts";
 import { holdsKeyOf, joinKeys, type KeyChanges, type KeyRecord } from "./saved-keys.ts";
@@ -22,19 +23,24 @@ export interface SessionState extends Omit<Former, "early"> {
   readonly resources?: unknown;
 }
 
-/** One write. Its `snapshot` is a record of the core. Unless that has all parts, the changes replace the whole fields. */
-export interface Commit extends SessionState {
-  readonly changedMessages: Iterable<number>;
+/** The fields of a record's header that are the runtime's own. A record of changes has the last two for the whole ones. */
+export interface CommitHeader extends Omit<SessionState, "snapshot" | "posted"> {
   readonly keyChanges?: KeyChanges | undefined;
   readonly resourceEdits?: Edit[] | undefined;
 }
+
+// What an earlier series has left stays for one or two of these. Emptying it sooner would cost rows after each burst.
+const leftoverTime = 24 * 3_600_000;
 
 interface PrekeyName {
   signed: string;
   created: number;
 }
 
-type Header = Omit<Commit, "snapshot" | "posted" | "changedMessages"> & MessagesHeader;
+interface Header extends CommitHeader, MessagesHeader {
+  /** In `state`: when old leftovers were last emptied. */
+  sweptAt?: number | undefined;
+}
 
 /** Whether the stored state has unsettled messages. An unreadable one may have. */
 export function hasPendingMessages(store: Store): boolean {
@@ -52,6 +58,7 @@ export class SessionRecords {
   readonly #store: Store;
   // Those of the stored state.
   #prekeys: PrekeyName[] = [];
+  #sweptAt: number | undefined;
   #hasTaken = false;
 
   constructor(store: Store) {
@@ -79,6 +86,7 @@ export class SessionRecords {
     const keyChanges = changes.flatMap(({ keyChanges }) => keyChanges ?? []);
     const resourceEdits = changes.flatMap(({ resourceEdits }) => resourceEdits ?? []);
     this.#prekeys = prekeysOf(state.keys);
+    this.#sweptAt = state.sweptAt;
     return {
       ...(changes.at(-1) ?? state),
       snapshot: concat(series.map(([{ inline }, body]) => body.subarray(inline))),
@@ -88,13 +96,15 @@ export class SessionRecords {
     };
   }
 
-  write({ snapshot, posted, changedMessages, ...rest }: Commit): void {
-    const all = hasAllParts(snapshot);
+  /** Stores a record of the core. Unless that has all parts, only the `changed` messages are stored with it. */
+  write(core: Bytes, own: CommitHeader, posted: Map<number, Posted>, changed: Iterable<number>): void {
+    const all = hasAllParts(core);
     const writes: Writes = new Map();
-    const [messages, body] = this.messages.write(writes, posted, all ? undefined : changedMessages);
-    if (all) this.#eraseDeletedKeys(writes, rest.keys);
+    const [messages, body] = this.messages.write(writes, posted, all ? undefined : changed);
+    const header: Header = Object.assign(messages, own);
+    if (all) this.#eraseLeftovers(writes, header);
     if (this.#hasTaken) writes.set("taken", undefined);
-    this.series.add(writes, all, { ...rest, ...messages }, [...body, snapshot]);
+    this.series.add(writes, all, header, [...body, core]);
     this.#store.write(writes);
     this.#hasTaken = false;
   }
@@ -111,13 +121,19 @@ export class SessionRecords {
     this.#hasTaken = true;
   }
 
-  /** A deleted prekey takes its receive keys along, also those in the records that earlier series have left. */
-  #eraseDeletedKeys(writes: Writes, keys: KeyRecord | undefined): void {
+  /** Empties the records of earlier series that have keys of a deleted prekey, or old messages and members' states. */
+  #eraseLeftovers(writes: Writes, header: Header): void {
+    const { keys, wall } = header;
     const present = prekeysOf(keys);
     const deleted = this.#prekeys.filter(({ signed }) => !present.some((prekey) => prekey.signed === signed));
     const times = deleted.map(({ created }) => created);
+    const isOld = (time: number | undefined): boolean => time !== undefined && Math.abs(wall - time) >= leftoverTime;
+    const sweeps = isOld(this.#sweptAt);
     this.#prekeys = present;
-    if (times.length > 0) this.series.erase(writes, ({ keyChanges }) => holdsKeyOf(keyChanges, times));
+    if (sweeps || this.#sweptAt === undefined) this.#sweptAt = wall;
+    header.sweptAt = this.#sweptAt;
+    if (!sweeps && times.length === 0) return;
+    this.series.erase(writes, (leftover) => isOld(leftover.wall) || holdsKeyOf(leftover.keyChanges, times));
   }
 }
 

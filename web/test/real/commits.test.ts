@@ -8,6 +8,7 @@ import type { Loop } from "../../src/core/loop.ts";
 import { Door } from "../../src/core/module.ts";
 import type { Outbox } from "../../src/core/outbox.ts";
 import type { Runtime } from "../../src/runtime.ts";
+import { SessionRecords } from "../../src/storage/session-records.ts";
 import { type ResumePoint, StoredSession } from "../../src/stored-session.ts";
 import { defaultWebSocket } from "../../src/transport/default-websocket.ts";
 import { Random } from "../layers/faulty-node.ts";
@@ -129,6 +130,22 @@ test("peers are told when the last records of a store are missing, and get nothi
   await next.me.send(peer.address, "last");
   assert.deepEqual(received.slice(0, sent + 1), [...Array.from({ length: sent }, (_, n) => n + 1), "told"]);
   assert.ok(received.slice(sent).every((value) => typeof value === "string"));
+});
+
+test("a commit that the application has rolled back is made up for by the next", async (t) => {
+  const store = new MemoryStore(true);
+  const peers = await crowd(t, 30);
+  const me = await node.join(t, { store });
+  const send = () => me.send(peers[0]!.address, "one more");
+  await Promise.all(peers.map((peer) => me.send(peer.address, "first")));
+  for (let n = 0; n < 10; n++) {
+    store.write = () => {
+      Reflect.deleteProperty(store, "write");
+    };
+    await send();
+    await send();
+    assert.equal(new SessionRecords(store).read([])!.next, peers.length + 2 * n + 3);
+  }
 });
 
 test("a run continues on its socket only from the very record that it was suspended at", async (t) => {

@@ -222,4 +222,5 @@ export async function playKills(t, backend) {
     restarts.some(({ stateBytes }) => stateBytes > leastStateBytes),
     "no restart found a large state",
   );
+  assert.ok(withChanges > 0, "no restart found records of changes");
 }

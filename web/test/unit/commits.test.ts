@@ -78,9 +78,10 @@ class Run {
     const all = newCore || records.series.wantsAll || keys.wantsAll;
     const snapshot = new Uint8Array(all ? this.coreSize : 500);
     snapshot[1] = Number(all);
-    const state = { ...outbox.state(), snapshot, now: 1, wall: 1, runtime, domain: undefined };
+    const { posted, next, nextId } = outbox.state();
     const ofKeys = all ? { keys: keys.save() } : { keyChanges: keys.changes() };
-    records.write({ ...state, ...ofKeys, changedMessages: outbox.changed ?? [] });
+    const header = { next, nextId, now: 1, wall: Date.now(), runtime, domain: undefined, ...ofKeys };
+    records.write(snapshot, header, posted, outbox.changed ?? []);
     outbox.changed = new Set();
     keys.markStored();
   }
@@ -189,6 +190,35 @@ test("a state that has shrunk frees the records that it can no longer use", asyn
   next.commit();
   assert.ok(run.store.keys("changes/").length < 170);
   assert.deepEqual(run.store.keys("messages/"), []);
+});
+
+test("delivered messages leave the records of an earlier series within two days", async (t) => {
+  t.mock.timers.enable({ apis: ["Date"] });
+  let run = await busyRun(true);
+  for (let n = 0; n < 40; n++) {
+    run.post(1000);
+    run.commit();
+  }
+  run.outbox.over(1, 1040, "delivered");
+  const hasContent = () =>
+    [...run.store.records.values()].some((record) =>
+      /(.)\1{999}/.test(String(Buffer.from(record)).replaceAll("\0", "")),
+    );
+  for (let hours = 0; hours < 48; hours++) {
+    run.commit(true);
+    if (hours === 0) assert.ok(hasContent());
+    t.mock.timers.tick(3_600_000);
+    run = new Run(run.store);
+  }
+  assert.ok(!hasContent());
+});
+
+test("a damaged record beyond the series does not keep the store from opening", async () => {
+  const run = await busyRun(true);
+  for (let n = 0; n < 5; n++) run.commit();
+  run.commit(true);
+  run.store.records.set("changes/2", Uint8Array.of(1));
+  assert.equal(new Run(run.store).outbox.state().posted.size, 1000);
 });
 
 test("a torn record, or one that is missing before others, is an error", async () => {

@@ -68,7 +68,7 @@ test("what can not be read is refused, and changes nothing", async () => {
   assert.throws(() => step(1, [registered(alice), "stub-changed stub=1"]), Refused);
   assert.match(step(1, [registered(alice), registered(carol), posted(1, carol)]), /deliver/);
   await assert.rejects(make("open wall=1\n"), Refused);
-  assert.throws(() => step(2, ["x".repeat((64 << 20) + 1)]), /exceeds the core's limit/);
+  assert.throws(() => step(2, ["x".repeat((256 << 20) + 1)]), /exceeds the core's limit/);
 });
 
 test("a machine that broke is dead, and revived as it was before", async () => {
