@@ -39,6 +39,8 @@ type target struct {
 	Checkout string `json:"checkout"` // whose package it loads
 	Store    string `json:"store"`    // the folder of its file store, if it has one
 	Pending  int    `json:"pending"`  // messages that it sends to absent peers
+
+	Unawaited bool `json:"unawaited"` // its listener does not wait for the delivery of the reply
 }
 
 func playRole(ctx context.Context, role string, arguments []string) error {

@@ -106,7 +106,10 @@ func (s *subject) start(ctx context.Context, atOnce int) error {
 	if s.backend, err = remote.Start(backend, nil, os.Stderr); err != nil {
 		return err
 	}
-	at := target{Protocol: s.protocol, Address: address, WebRTC: s.webRTC, Queue: s.queue, Checkout: "..", Pending: s.pending}
+	at := target{Protocol: s.protocol, Address: address, WebRTC: s.webRTC, Queue: s.queue}
+	at.Checkout = ".."
+	at.Pending = s.pending
+	at.Unawaited = *unawaited
 	if s.other {
 		at.Checkout = *otherPath
 	}
