@@ -24,9 +24,14 @@ const objects = [
 /** @returns {Promise<Cost>} since workerd's start */
 async function totals(site) {
   const written = await (await fetch(site.workerUrl, { headers: { connection: "close" } })).json();
-  const fields = readFileSync(`/proc/${site.workerd.child.pid}/stat`, "utf8").split(") ")[1].split(" ");
+  return { ...written, cpu: cpuTime(site.workerd) };
+}
+
+/** In µs since the program's start. @param {{ child: { pid: number } }} program @returns {number} */
+export function cpuTime({ child }) {
+  const fields = readFileSync(`/proc/${child.pid}/stat`, "utf8").split(") ")[1].split(" ");
   const [user, system] = fields.slice(11, 13).map(Number);
-  return { ...written, cpu: (user + system) * microsecondsInTick };
+  return (user + system) * microsecondsInTick;
 }
 
 /** One object and its peers. */

@@ -7,7 +7,7 @@ import { parseArgs } from "node:util";
 import { build, deploy, WebSocket } from "../../e2e/workerd/deployment.mjs";
 import { freeAddress } from "../../internal/testbed/launcher.mjs";
 import { median } from "../median.mjs";
-import { comparePeers } from "./peers.mjs";
+import { comparePeers, cpuTime } from "./peers.mjs";
 
 const payload = "x".repeat(100);
 const hibernation = 14_000;
@@ -83,38 +83,64 @@ async function wake(site, me) {
   assert.equal((await status(site)).constructed, 4 * count, "not every object had hibernated");
 }
 
-async function memory(site, me, inspectorAddress) {
-  const count = 25;
+/** Returns a function that measures the isolate's megabytes, with its WebAssembly memory. */
+async function memoryMeter(site, inspectorAddress) {
   const inspector = new WebSocket(`ws://${inspectorAddress}/main`);
   await once(inspector, "open");
-  const measure = async () => {
+  return async () => {
     const { wasm } = await status(site);
     inspector.send(JSON.stringify({ id: 1, method: "Runtime.getHeapUsage" }));
     const { usedSize, backingStorageSize, embedderHeapUsedSize } = JSON.parse(
       (await once(inspector, "message"))[0],
     ).result;
-    const bytes = wasm.reduce((a, b) => a + b, usedSize + backingStorageSize + embedderHeapUsedSize);
-    return { instances: wasm.length, megabytes: bytes / 1e6 };
+    return wasm.reduce((a, b) => a + b, usedSize + backingStorageSize + embedderHeapUsedSize) / 1e6;
   };
+}
+
+async function memory(site, me, inspectorAddress) {
+  const count = 100;
+  const measure = await memoryMeter(site, inspectorAddress);
   const empty = await measure();
   const report = async (label) => {
-    const { instances, megabytes } = await measure();
-    const each = (megabytes - empty.megabytes) / count;
-    const fit = instances === count ? `, ${Math.floor((128 - empty.megabytes) / each)} fit in 128 MB` : "";
-    console.log(`${count} objects ${label}: ${instances} module instances, ${each.toFixed(2)} MB each${fit}`);
+    const added = (await measure()) - empty;
+    console.log(`${count} objects ${label}: ${added.toFixed(1)} MB, ${(added / count).toFixed(2)} MB each`);
   };
   await times(count, (i) => routed(me, i)());
   await report("after one message");
-  for (let round = 0; round < 300; round++) await times(count * 32, (i) => routed(me, i % count)());
-  await report("after 9,600 messages each");
+  for (let round = 0; round < 75; round++) await times(count * 32, (i) => routed(me, i % count)());
+  await report("after 2,400 messages each");
   await sleep(hibernation);
   await report("hibernating");
+}
+
+/** The encrypted `request` of a plain Worker. */
+async function calls(site, _, inspectorAddress) {
+  const count = 200;
+  const get = async (path) => (await fetch(`${site.workerUrl}/${path}`)).text();
+  const backend = await site.client({ name: "backend" });
+  const measure = await memoryMeter(site, inspectorAddress);
+  const waiting = [];
+  const stop = backend.on("message", (message) => void waiting.push(message));
+  const answers = times(count, () => get("call"));
+  while (waiting.length < count) await sleep(100);
+  console.log(`the isolate with ${count} waiting calls: ${(await measure()).toFixed(1)} MB`);
+  stop();
+  backend.on("message", (message) => void message.reply("answer"));
+  for (const message of waiting) void message.reply("answer");
+  await answers;
+  await compare("ms of CPU for a request", 5, async (i) => {
+    const before = cpuTime(site.workerd);
+    for (let n = 0; n < count; n++) await get(i === 0 ? "nothing" : "call");
+    return (cpuTime(site.workerd) - before) / count / 1000;
+  });
 }
 
 /** Runs a part on a deployment of its own. */
 async function withSite(part) {
   const inspector = await freeAddress();
-  const site = await deploy(worker, { workerdFlags: part === memory ? [`--inspector-addr=${inspector}`] : [] });
+  const site = await deploy(worker, {
+    workerdFlags: part === memory || part === calls ? [`--inspector-addr=${inspector}`] : [],
+  });
   try {
     await part(site, await site.client({ encryption: "off" }), inspector);
   } finally {
@@ -130,6 +156,7 @@ const parts = {
   rate: () => withSite(rate),
   wake: () => withSite(wake),
   memory: () => withSite(memory),
+  calls: () => withSite(calls),
   peers: () => comparePeers(Number(values.rounds ?? 5), values.other),
 };
 const chosen = positionals.length > 0 ? positionals : Object.keys(parts);

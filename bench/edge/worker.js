@@ -1,6 +1,6 @@
 // Two objects that store each message in a row: one on a bare hibernating WebSocket, and one on hyroute.
 import { DurableObject } from "cloudflare:workers";
-import { HyrouteObject, routeNodeRequest } from "hyroute/cloudflare";
+import { request as ask, HyrouteObject, routeNodeRequest } from "hyroute/cloudflare";
 
 let constructed = 0;
 
@@ -54,8 +54,13 @@ function status() {
   return Response.json({ constructed, wasm });
 }
 
-export default {
-  fetch: (request, env) =>
-    routeNodeRequest(request, env, env.ROUTED) ??
-    (request.headers.has("Upgrade") ? env.BARE.getByName(request.url).fetch(request) : status()),
-};
+/** @param {Request} request */
+async function handle(request, env) {
+  if (request.headers.has("Upgrade")) return env.BARE.getByName(request.url).fetch(request);
+  if (request.url.endsWith("/nothing")) return new Response();
+  if (!request.url.endsWith("/call")) return status();
+  const limits = { deadline: 120_000, timeout: 120_000 };
+  return new Response((await ask(env.HYROUTE_URL, "hyperty://localhost/backend", "x", limits)).value);
+}
+
+export default { fetch: (request, env) => routeNodeRequest(request, env, env.ROUTED) ?? handle(request, env) };

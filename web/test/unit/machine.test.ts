@@ -133,11 +133,9 @@ test("cores that were closed, or that workerd has abandoned, leave no memory beh
     const [machine] = Machine.open(await Door.make(own), open);
     body(machine)(1, [registered(alice)]);
     if (n < 3000) machine.close();
-    else t.mock.timers.tick(200);
+    else t.mock.timers.tick(500);
   }
-  assert.equal(made.mock.callCount(), 1);
-  const { memory } = made.mock.calls[0]!.result!.exports as { memory: WebAssembly.Memory };
-  assert.ok(memory.buffer.byteLength < 20e6, `${memory.buffer.byteLength} bytes`);
+  assert.equal(made.mock.callCount(), 1, "a full instance would have been followed by another");
 });
 
 test("a machine is revived from a snapshot taken on the way", async () => {

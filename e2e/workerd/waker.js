@@ -1,0 +1,115 @@
+// The worker of waking.test.mjs. The second word of an object's name chooses what it does.
+import { HyrouteObject, request, routeNodeRequest } from "hyroute/cloudflare";
+import { meter, rows } from "./meter.js";
+
+// Module state outlives an object, and reading it wakes none.
+const seen = { wakes: {}, events: [] };
+const memories = [];
+WebAssembly.Instance = class extends WebAssembly.Instance {
+  constructor(module, imports) {
+    super(module, imports);
+    memories.push(this.exports.memory);
+  }
+};
+const { now } = Date;
+let skipped = 0;
+Date.now = () => now() + skipped;
+
+export class Waker extends HyrouteObject {
+  #kind = this.name.split("-")[1];
+  #settings = {};
+
+  constructor(ctx, env) {
+    meter(ctx);
+    super(ctx, env);
+    seen.wakes[this.name] = (seen.wakes[this.name] ?? 0) + 1;
+  }
+
+  async onStart(me) {
+    await this[this.#kind]?.(me);
+  }
+
+  /** The resources of the guide's object, with handlers that store nothing. */
+  async listening(me) {
+    const note = ({ value }) => this.#note(value);
+    await me.topic(`${this.name}.plain`).subscribe(note);
+    await me.topic(`${this.name}.durable`).subscribe(note, { durable: "kept" });
+    await me.queue(`${this.name}.jobs`).consume(note);
+    (await me.join(this.name)).on("message", note);
+  }
+
+  async deaf(me) {
+    await me.join(this.name);
+  }
+
+  async following(me) {
+    const log = await (await me.join(this.name)).openLog();
+    const follow = async () => {
+      for await (const { type, value } of log.read({ last: 1 })) if (type === "entry") this.#note(value);
+    };
+    follow().catch(console.error);
+  }
+
+  async settings(me) {
+    await me.topic(`${this.name}.*`).subscribe(({ from, value }) => {
+      this.#settings[from.split(".").pop()] = value;
+    });
+  }
+
+  async crashing(me) {
+    await me.queue(this.name).consume(async ({ value }) => {
+      this.#note(value);
+      await me.topic("progress").publish(value);
+      if (value === "bad") this.ctx.abort("out of memory");
+    });
+  }
+
+  async closing(me) {
+    await me.queue(this.name).consume(async ({ value }) => {
+      this.#note(value);
+      await this.destroy();
+      await scheduler.wait(100);
+      this.#note("destroyed");
+    });
+  }
+
+  async repeating(me) {
+    const topic = await this.ctx.storage.get("topic");
+    if (topic) await this.#watch(me, topic);
+  }
+
+  async forgetting() {
+    await this.ctx.storage.get("something else");
+  }
+
+  async onMessage(message) {
+    const { watch } = message.value;
+    if (typeof message.value === "number") this.#note(message.value);
+    if (watch) {
+      await this.ctx.storage.put("topic", watch);
+      await this.#watch(await this.runtime(), watch);
+    }
+    message.reply(this.#settings);
+  }
+
+  #watch(me, topic) {
+    return me.topic(topic).subscribe(({ value }) => this.#note(value));
+  }
+
+  #note(value) {
+    seen.events.push([this.name, value]);
+  }
+}
+
+async function control({ url }, env) {
+  const { pathname, searchParams } = new URL(url);
+  if (pathname === "/ask") {
+    const limits = { deadline: 120_000, timeout: 120_000 };
+    return Response.json((await request(env.HYROUTE_URL, "hyperty://localhost/backend", url, limits)).value);
+  }
+  skipped += Number(searchParams.get("skip"));
+  const wasmBytes = memories.reduce((sum, { buffer }) => sum + buffer.byteLength, 0);
+  return Response.json({ ...seen, rows, wasmBytes });
+}
+
+export default { fetch: (incoming, env) => routeNodeRequest(incoming, env, env.WAKERS) ?? control(incoming, env) };
