@@ -107,8 +107,8 @@ async function memory(site, me, inspectorAddress) {
   };
   await times(count, (i) => routed(me, i)());
   await report("after one message");
-  for (let round = 0; round < 75; round++) await times(count * 32, (i) => routed(me, i % count)());
-  await report("after 2,400 messages each");
+  for (let round = 0; round < 25; round++) await times(count * 32, (i) => routed(me, i % count)());
+  await report("after 800 messages each");
   await sleep(hibernation);
   await report("hibernating");
 }

@@ -4,13 +4,17 @@ package door
 // long as its snapshot.
 const MaxInput = 256 << 20
 
-// Port wraps a Door with the input and output buffers that the host shares with the module. Its methods implement the
+// maxCores bounds the numbers that Select takes. An instance's memory is full long before.
+const maxCores = 1 << 20
+
+// Port wraps Doors with the input and output buffers that the host shares with the module. Its methods implement the
 // exports of the same names. A method that returns an int32 returns the length of the output, or on failure the negated
 // length of the error text. A WebAssembly instance has one thread, so Port has no lock. The zero value is ready to use.
 type Port struct {
-	door   Door
-	input  []byte
-	output []byte
+	doors    []*Door // by the number of their core; nil until it is used
+	selected int32
+	input    []byte
+	output   []byte
 }
 
 // Input returns the input buffer, with at least size bytes. It returns nil if size is negative or above MaxInput.
@@ -25,6 +29,32 @@ func (p *Port) Input(size int32) []byte {
 	return p.input
 }
 
+// Select makes the following calls apply to the core with this number. A number out of range is a bug of the host.
+func (p *Port) Select(number int32) {
+	if number < 0 || number >= maxCores {
+		panic("door: the number of a core is out of range")
+	}
+	p.selected = number
+}
+
+// Close frees the selected core.
+func (p *Port) Close() {
+	if int(p.selected) < len(p.doors) {
+		p.doors[p.selected] = nil
+	}
+	p.output = nil
+}
+
+func (p *Port) door() *Door {
+	for int(p.selected) >= len(p.doors) {
+		p.doors = append(p.doors, nil)
+	}
+	if p.doors[p.selected] == nil {
+		p.doors[p.selected] = &Door{}
+	}
+	return p.doors[p.selected]
+}
+
 // Output returns the result of the last call, or its error text.
 func (p *Port) Output() []byte { return p.output }
 
@@ -33,7 +63,7 @@ func (p *Port) Open(size int32) int32 {
 	if !p.holds(size) {
 		return p.outside()
 	}
-	return p.give(p.door.Open(p.input[:size]))
+	return p.give(p.door().Open(p.input[:size]))
 }
 
 // Step calls Door.Step with the first size bytes of the input.
@@ -41,7 +71,7 @@ func (p *Port) Step(size int32) int32 {
 	if !p.holds(size) {
 		return p.outside()
 	}
-	return p.give(p.door.Step(p.input[:size]))
+	return p.give(p.door().Step(p.input[:size]))
 }
 
 // StepPacked calls Door.StepPacked with the first size bytes of the input.
@@ -49,25 +79,25 @@ func (p *Port) StepPacked(size int32) int32 {
 	if !p.holds(size) {
 		return p.outside()
 	}
-	return p.give(p.door.StepPacked(p.input[:size]))
+	return p.give(p.door().StepPacked(p.input[:size]))
 }
 
 // Snapshot calls Door.Snapshot.
-func (p *Port) Snapshot() int32 { return p.give(p.door.Snapshot()) }
+func (p *Port) Snapshot() int32 { return p.give(p.door().Snapshot()) }
 
 // Changes calls Door.Changes.
-func (p *Port) Changes(all int32) int32 { return p.give(p.door.Changes(all != 0)) }
+func (p *Port) Changes(all int32) int32 { return p.give(p.door().Changes(all != 0)) }
 
 // Restore calls Door.Restore with the first size bytes of the input. It returns 0 on success.
 func (p *Port) Restore(size int32) int32 {
 	if !p.holds(size) {
 		return p.outside()
 	}
-	return p.give(nil, p.door.Restore(p.input[:size]))
+	return p.give(nil, p.door().Restore(p.input[:size]))
 }
 
 // Compact reports whether the core was opened with compact=1.
-func (p *Port) Compact() bool { return p.door.compact() }
+func (p *Port) Compact() bool { return p.door().compact() }
 
 func (p *Port) holds(size int32) bool { return size >= 0 && int(size) <= len(p.input) }
 

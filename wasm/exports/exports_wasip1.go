@@ -77,6 +77,16 @@ func Changes(all int32) int32 {
 //go:wasmexport restore
 func Restore(size int32) int32 { return port.Restore(size) }
 
+// Select makes the following calls apply to another core.
+//
+//go:wasmexport select
+func Select(number int32) { port.Select(number) }
+
+// Close frees the selected core.
+//
+//go:wasmexport close
+func Close() { port.Close() }
+
 // Output returns a pointer to the output of the last call.
 //
 //go:wasmexport output

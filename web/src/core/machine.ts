@@ -22,7 +22,7 @@ export class Machine {
   readonly names: string[] = [];
   #door: Door;
   #base: string | Bytes;
-  #journal: Bytes = new Uint8Array(minJournal / 16); // the frames, one behind the other
+  #journal: Bytes = new Uint8Array(4096); // the frames, one behind the other
   #ends: number[] = [];
   #defined: string[] = []; // what the body's handles mean
   // The handles at the start of the journal. No copy is needed: until a reset replaces it, the list only gains entries.

@@ -4,6 +4,8 @@ const slabSize = 128 * 1024;
 // What is larger has memory of its own.
 const largest = 64 * 1024;
 const spares = 8;
+// A process may have hundreds of runtimes that send next to nothing.
+const firstSlabSize = 4096;
 
 /**
  * Memory for contents. They stand one behind the other in slabs, so that they are copied into a frame together, and a slab is used again
@@ -19,7 +21,8 @@ export class Memory {
   take(size: number): [Bytes, number] {
     if (size > largest) return [new Uint8Array(size), 0];
     if (this.#used + size > this.#slab.length) {
-      this.#slab = this.#spare.pop() ?? new Uint8Array(slabSize);
+      const isFirst = this.#slab.length === 0 && size <= firstSlabSize;
+      this.#slab = this.#spare.pop() ?? new Uint8Array(isFirst ? firstSlabSize : slabSize);
       this.#used = 0;
     }
     this.#needed.set(this.#slab, (this.#needed.get(this.#slab) ?? 0) + 1);
@@ -33,7 +36,7 @@ export class Memory {
     if (needed! > 1) this.#needed.set(memory, needed! - 1);
     else if (this.#needed.delete(memory)) {
       if (memory === this.#slab) this.#used = 0;
-      else if (this.#spare.length < spares) this.#spare.push(memory);
+      else if (this.#spare.length < spares && memory.length === slabSize) this.#spare.push(memory);
     }
   }
 }

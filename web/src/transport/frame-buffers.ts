@@ -2,6 +2,8 @@ import type { Bytes } from "../base/bytes.ts";
 
 // The largest frame that the core normally builds.
 const slabSize = 60 * 1024 + 64;
+// A process may have hundreds of runtimes that send next to nothing.
+const firstSlabSize = 4096;
 
 /** A session frame that the core is sending. It is valid only during the call that it is passed to. */
 export interface OutgoingFrame {
@@ -39,7 +41,7 @@ export class FrameBuffers {
     if (!this.#reuse && size > slabSize / 4) return new Uint8Array(size);
     let at = this.#reuse ? 0 : this.#used;
     if (at + size > this.#slab.length) {
-      this.#slab = new Uint8Array(Math.max(size, slabSize));
+      this.#slab = new Uint8Array(Math.max(size, this.#slab.length === 0 ? firstSlabSize : slabSize));
       at = 0;
     }
     this.#used = at + size;
