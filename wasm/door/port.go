@@ -45,6 +45,9 @@ func (p *Port) Close() {
 	p.output = nil
 }
 
+// door returns the selected core's Door.
+//
+//go:noinline
 func (p *Port) door() *Door {
 	for int(p.selected) >= len(p.doors) {
 		p.doors = append(p.doors, nil)
