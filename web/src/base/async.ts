@@ -17,6 +17,11 @@ export function deferred<T = void>(): Deferred<T> {
   return result;
 }
 
+/** Unlike `instanceof`, this also recognises another realm's promise, as WebCrypto returns in Next.js's edge routes. */
+export function isPromise<T>(value: T | Promise<T>): value is Promise<T> {
+  return !!(value as Partial<Promise<T>> | undefined)?.then;
+}
+
 /** Like queueMicrotask, which Jest's fake timers hold back. */
 export function inMicrotask(task: () => unknown): void {
   void Promise.resolve().then(task);

@@ -7,6 +7,7 @@ import type { HibernatableSocket, ObjectState } from "./platform.ts";
 import { SentAcks } from "./sent-acks.ts";
 import { type SocketData, type SocketFacts, SocketState } from "./socket-state.ts";
 import type { SqlStore } from "./sql-store.ts";
+import { attached, platformObject, replaceMethods } from "./stand-ins.ts";
 
 declare const WebSocketPair: new () => { 0: WebSocket; 1: HibernatableSocket };
 
@@ -43,18 +44,23 @@ export function isNodeSocket(socket: WebSocket): boolean {
 
 /** Leaves the node's socket out of `ctx.getWebSockets`, so that the application's broadcasts do not reach it. */
 export function hideNodeSockets(ctx: ObjectState): void {
-  ctx.getWebSockets = (wanted) => {
-    const hidden = nodeSockets(ctx);
-    return allSockets(ctx, wanted).filter((socket) => !hidden.includes(socket));
-  };
+  const allSockets = socketFinder(ctx);
+  replaceMethods(ctx, {
+    getWebSockets(wanted) {
+      const hidden = nodeSockets(ctx);
+      return allSockets(wanted).filter((socket) => !hidden.includes(socket));
+    },
+  });
 }
 
 function nodeSockets(ctx: ObjectState): HibernatableSocket[] {
-  return allSockets(ctx, tag).filter(isNodeSocket);
+  return socketFinder(ctx)(tag).filter(isNodeSocket);
 }
 
-function allSockets(ctx: ObjectState, wanted: string | undefined): HibernatableSocket[] {
-  return (Object.getPrototypeOf(ctx) as ObjectState).getWebSockets.call(ctx, wanted);
+/** The platform's own `getWebSockets`. */
+function socketFinder(given: ObjectState): ObjectState["getWebSockets"] {
+  const ctx = platformObject(given);
+  return attached(ctx, "sockets", () => ctx.getWebSockets.bind(ctx));
 }
 
 function attachmentOf(socket: WebSocket): Attachment["hyroute"] | undefined {
@@ -145,7 +151,7 @@ export class NodeLink {
   }
 
   owns(socket: WebSocket): boolean {
-    return this.#connection?.socket === socket;
+    return this.#connection?.socket === platformObject(socket);
   }
 
   /** Whether the runtime's message tells the other side nothing new. When resuming, its `open` does not even leave. */

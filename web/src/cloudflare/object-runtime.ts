@@ -1,3 +1,4 @@
+import { deferred } from "../base/async.ts";
 import { HyrouteError, type Warning } from "../base/errors.ts";
 import type { Message } from "../base/message.ts";
 import { badOption } from "../base/options.ts";
@@ -14,8 +15,10 @@ import { NodeLink } from "./node-link.ts";
 import type { ObjectState, ObjectStorage } from "./platform.ts";
 import { type Identity, Rendezvous, silenceTimeout } from "./rendezvous.ts";
 import { Resources } from "./resources.ts";
+import { afterRunningWork } from "./running-work.ts";
 import { platformStorage } from "./shared-storage.ts";
 import { SqlStore } from "./sql-store.ts";
+import { attached, platformObject } from "./stand-ins.ts";
 import { watchReads } from "./storage-reads.ts";
 
 const optionNames = ["concurrency", "encryption", "pins", "policy", "decide", "warning", "trace"] as const;
@@ -39,7 +42,11 @@ export class ObjectRuntime {
   readonly listening: Listening;
   /** Nothing is stored, and only a new event may change that. */
   destroyed = false;
-  readonly #application: Application;
+  #application: Application;
+  // Rejects when another instance of the class takes the place of `#application`.
+  #superseded = deferred<never>();
+  // Present until the run of a superseded instance has ended.
+  #replacing: Promise<void> | undefined;
   readonly #storage: ObjectStorage;
   readonly #deleteAll: () => Promise<void>;
   readonly #calls: ((me: Runtime) => void)[] = [];
@@ -54,9 +61,16 @@ export class ObjectRuntime {
   #started = false;
   #transactions = 0;
 
-  constructor(ctx: ObjectState, env: unknown, application: Application) {
+  /** The object's only runtime. After a saved file, a development server makes a new instance on the same state. */
+  static serving(ctx: ObjectState, env: unknown, application: Application): ObjectRuntime {
+    const host = attached(ctx.storage, "runtime", () => new ObjectRuntime(platformObject(ctx), env, application));
+    host.serve(application);
+    return host;
+  }
+
+  private constructor(ctx: ObjectState, env: unknown, application: Application) {
     const platform = platformStorage(ctx.storage);
-    this.#storage = ctx.storage;
+    this.#storage = platformObject(ctx.storage);
     this.#deleteAll = platform.deleteAll;
     this.#application = application;
     // The reset also undoes the writes of the handlers whose messages could not be marked as handled.
@@ -78,13 +92,28 @@ export class ObjectRuntime {
     this.link = new NodeLink(ctx, this.store, { requestDial, lost: () => this.listening.socketEnded() });
   }
 
+  /** Ends the run of the previous instance, and continues its sessions and resources with this one. */
+  serve(application: Application): void {
+    if (application === this.#application) return;
+    this.#application = application;
+    this.#superseded.reject(new HyrouteError("closed", "a new instance of the class has replaced this one"));
+    this.#superseded = deferred();
+    if (!this.#starting || this.#replacing) return;
+    const ran = !this.#started || !!this.#running;
+    this.#replacing = this.#endRun().then(() => {
+      this.#replacing = undefined;
+      if (ran && !this.destroyed) this.start().catch(console.error);
+    });
+  }
+
   /** The runtime runs, and `onStart` has finished. */
   get ready(): boolean {
-    return this.#started && !!this.#running;
+    return this.#started && !!this.#running && !this.#replacing;
   }
 
   /** Resolves after `onStart`, with or without the node. After a failure or a close, the next call starts again. */
   start(): Promise<Runtime> {
+    if (this.#replacing) return this.#replacing.then(() => this.start());
     if (this.#started && !this.#running) this.#starting = this.#me = undefined;
     this.#starting ??= this.#start().catch((error) => {
       this.#starting = this.#me = undefined;
@@ -102,6 +131,7 @@ export class ObjectRuntime {
   /** Calls the runtime. Calls made before it runs keep their order, ahead of all later ones. */
   call<T>(action: (me: Runtime) => Promise<T>): Promise<T> {
     if (this.#running) return this.#unlessRefused(this.#running, action);
+    if (this.#replacing) return this.#replacing.then(() => this.call(action));
     return new Promise((resolve, reject) => {
       this.#calls.push((me) => resolve(this.#unlessRefused(me, action)));
       this.start().catch(reject);
@@ -175,6 +205,15 @@ export class ObjectRuntime {
     await this.#me?.close();
   }
 
+  // Unlike an eviction, this cannot stop a running handler, which must therefore not be run again.
+  async #endRun(): Promise<void> {
+    if (!this.#started) await this.#starting?.catch(() => {});
+    const { client } = this.#session ?? {};
+    const resources = this.#resources;
+    if (!client || client.ended || !resources) return;
+    await new Promise((resolve) => afterRunningWork(client, resources, () => resolve(this.#interrupt())));
+  }
+
   #unlessRefused<T>(me: Runtime, action: (me: Runtime) => Promise<T>): Promise<T> {
     const { refusal } = this.rendezvous;
     if (!refusal) return action(me);
@@ -183,10 +222,12 @@ export class ObjectRuntime {
   }
 
   async #start(): Promise<Runtime> {
+    const application = this.#application;
+    const superseded = this.#superseded.promise;
     this.#started = false;
     await Promise.all([this.#session?.client.close(), this.#destroying]);
     this.destroyed = false;
-    const { options } = this.#application;
+    const { options } = application;
     for (const key of Object.keys(options)) {
       if (!optionNames.some((name) => name === key)) throw badOption("a key of options", optionNames.join(" or "), key);
     }
@@ -220,23 +261,24 @@ export class ObjectRuntime {
     for (const call of this.#calls.splice(0)) call(me);
     // The core does not reconnect after a refusal, but the node dials again when its configuration has changed.
     me.on("status", (s) => s.kind === "node" && s.domain === domain && s.status === "failed" && this.#interrupt());
-    await this.#runOnStart(me, resources);
+    await this.#runOnStart(() => application.onStart(me), resources, superseded);
     idle.reviewListening();
-    me.on("message", (message) => this.#application.onMessage(message));
+    me.on("message", (message) => application.onMessage(message));
     this.#started = true;
     // These were made after the runtime ended during onStart.
     for (const call of this.#calls.splice(0)) call(me);
     return me;
   }
 
-  async #runOnStart(me: Runtime, resources: Resources): Promise<void> {
+  async #runOnStart(onStart: () => unknown, resources: Resources, superseded: Promise<never>): Promise<void> {
     const stopWatching = watchReads(this.#storage, () => {
       resources.startReadsStorage = true;
     });
     try {
-      const started = this.#application.onStart(me);
+      const started = onStart();
       this.link.release();
-      await started;
+      // The saved file may be the fix for an onStart that never returns.
+      await Promise.race([superseded, started]);
       await resources.finishStart();
     } catch (error) {
       await this.#interrupt();

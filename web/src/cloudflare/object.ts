@@ -21,14 +21,14 @@ export class HyrouteObject<
 > extends GatedObject<Env> {
   /** Override this to pass options to the runtime. */
   readonly options: ObjectOptions = {};
-  readonly #host: ObjectRuntime = new ObjectRuntime(this.ctx, this.env, this);
+  readonly #host: ObjectRuntime = ObjectRuntime.serving(this.ctx, this.env, this);
 
   constructor(...parameters: ConstructorParameters<typeof DurableObject<Env>>) {
     super(...parameters);
     shareStorage(this.ctx.storage, this.#host);
     hideNodeSockets(this.ctx);
     interceptEvents(this, this.#host);
-    gateRpc(this, (method) => method !== "destroy" && !this.#host.ready && this.#host.start());
+    gateRpc(this, this.ctx, (method) => method !== "destroy" && !this.#host.ready && this.#host.start());
     if (this.onMessage.length > 1) {
       console.warn(`hyroute: ${new.target.name}.onMessage gets one argument, with value, from and reply`);
     }

@@ -2,6 +2,7 @@ import type { Alarms } from "./alarms.ts";
 import type { AlarmStorage, ObjectStorage } from "./platform.ts";
 import type { Rendezvous } from "./rendezvous.ts";
 import type { SqlStore } from "./sql-store.ts";
+import { attached, platformObject, replaceMethods } from "./stand-ins.ts";
 
 interface Host {
   readonly alarms: Alarms;
@@ -13,15 +14,15 @@ interface Host {
 type Replaced = Pick<ObjectStorage, keyof AlarmStorage | "deleteAll" | "transaction">;
 
 /** The platform's own versions of the methods that `shareStorage` replaces. */
-export function platformStorage(storage: ObjectStorage): Replaced {
-  const methods: Replaced = Object.getPrototypeOf(storage);
-  return {
-    getAlarm: methods.getAlarm.bind(storage),
-    setAlarm: methods.setAlarm.bind(storage),
-    deleteAlarm: methods.deleteAlarm.bind(storage),
-    deleteAll: methods.deleteAll.bind(storage),
-    transaction: methods.transaction.bind(storage),
-  };
+export function platformStorage(given: ObjectStorage): Replaced {
+  const storage = platformObject(given);
+  return attached(storage, "methods", () => ({
+    getAlarm: storage.getAlarm.bind(storage),
+    setAlarm: storage.setAlarm.bind(storage),
+    deleteAlarm: storage.deleteAlarm.bind(storage),
+    deleteAll: storage.deleteAll.bind(storage),
+    transaction: storage.transaction.bind(storage),
+  }));
 }
 
 /**
@@ -38,12 +39,11 @@ export function shareStorage(storage: ObjectStorage, host: Host): void {
     },
     deleteAlarm: () => host.alarms.deleteAlarm(),
   };
-  Object.assign(storage, alarm);
-  storage.deleteAll = async (...options) => {
+  const deleteAll: Replaced["deleteAll"] = async (...options) => {
     const deleted = host.store.preserve(() => platform.deleteAll(...options));
     await Promise.all([deleted, deleteAllDeletesAlarm() && host.alarms.deleteAlarm()]);
   };
-  storage.transaction = (action, ...options) => {
+  const transact: Replaced["transaction"] = (action, ...options) => {
     let release: (() => void) | undefined;
     const shared: typeof action = (transaction) => {
       release ??= host.holdCommits();
@@ -56,6 +56,7 @@ export function shareStorage(storage: ObjectStorage, host: Host): void {
     };
     return platform.transaction(shared, ...options).finally(() => release?.());
   };
+  replaceMethods(storage, { ...alarm, deleteAll, transaction: transact });
 }
 
 // It depends on the compatibility date.

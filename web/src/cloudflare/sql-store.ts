@@ -2,10 +2,10 @@ import { concat, fromUtf8, utf8 } from "../base/bytes.ts";
 import { HyrouteError } from "../base/errors.ts";
 import type { Changes, Store } from "../storage/store.ts";
 import type { SqlStorage } from "./platform.ts";
+import { attached, platformObject } from "./stand-ins.ts";
 
 // A row holds at most 2 MB.
 const partSize = 1024 * 1024;
-const inUse = new WeakSet<SqlStorage>();
 
 /** A store in the SQLite database of a Durable Object: `durableObjectStore(this.ctx.storage)`. */
 export function durableObjectStore(storage: SqlStorage): Store {
@@ -18,12 +18,15 @@ export function durableObjectStore(storage: SqlStorage): Store {
  */
 export class SqlStore implements Store {
   readonly #storage: SqlStorage;
+  // Shared by all stores on this storage.
+  readonly #use: { open: boolean };
   readonly #failed: ((cause: unknown) => void) | undefined;
 
   constructor(storage: SqlStorage, failed?: (cause: unknown) => void) {
-    this.#storage = storage;
     this.#failed = failed;
     try {
+      this.#storage = platformObject(storage);
+      this.#use = attached(storage, "use", () => ({ open: false }));
       this.#query("SELECT 1");
     } catch (cause) {
       const text = `cannot open the object's SQLite storage; is its class in new_sqlite_classes? ${cause}`;
@@ -32,13 +35,13 @@ export class SqlStore implements Store {
   }
 
   open(): void {
-    if (inUse.has(this.#storage)) throw new Error("another runtime uses it; keep the promise of the first connect");
-    inUse.add(this.#storage);
+    if (this.#use.open) throw new Error("another runtime uses it; keep the promise of the first connect");
+    this.#use.open = true;
     this.#createTable();
   }
 
   close(): void {
-    inUse.delete(this.#storage);
+    this.#use.open = false;
   }
 
   get(key: string): Uint8Array | undefined {
@@ -60,7 +63,7 @@ export class SqlStore implements Store {
     try {
       this.#storage.transactionSync(() => {
         // Under a running runtime, a missing table means that its other records are gone, and must fail.
-        if (!inUse.has(this.#storage)) this.#createTable();
+        if (!this.#use.open) this.#createTable();
         for (const [key, value] of changes) this.#put(key, value);
       });
     } catch (cause) {

@@ -53,10 +53,15 @@ export function isWorkerd(): boolean {
   return "WebSocketPair" in globalThis;
 }
 
+// Next.js compiles the module of an edge route in another realm, where `instanceof` fails.
+function isCompiled(source: unknown): boolean {
+  return typeName(source) === "WebAssembly.Module";
+}
+
 /** Throws `no-webassembly`, or `wasm-unsafe-eval` if a page's Content-Security-Policy or workerd forbids compiling. */
 export function checkAllowed(source: ModuleSource | undefined): void {
   checkPresent();
-  if (source instanceof WebAssembly.Module) return;
+  if (isCompiled(source)) return;
   try {
     new WebAssembly.Module(Uint8Array.of(0, 0x61, 0x73, 0x6d, 1, 0, 0, 0));
   } catch (cause) {
@@ -72,7 +77,7 @@ export async function compile(given: ModuleSource): Promise<WebAssembly.Module> 
   checkPresent();
   try {
     const source = await given;
-    if (source instanceof WebAssembly.Module) return source;
+    if (isCompiled(source)) return source as WebAssembly.Module;
     if (typeName(source) === "ArrayBuffer" || ArrayBuffer.isView(source)) return await WebAssembly.compile(source as BufferSource);
     if (typeof source === "string" || source instanceof URL) {
       const url = new URL(source, globalThis.document?.baseURI ?? globalThis.location?.href);

@@ -1,3 +1,4 @@
+import { isPromise } from "../../base/async.ts";
 import { report } from "../../base/report.ts";
 
 interface Entry {
@@ -22,7 +23,7 @@ export class OrderedQueue {
 
   /** As `add`, with a result that may be a promise, which must not reject. `now` computes it without waiting. */
   addResult<T>(result: T | Promise<T>, use: (value: T) => void, now?: () => T): void {
-    if (!(result instanceof Promise)) {
+    if (!isPromise(result)) {
       this.add(() => use(result));
       return;
     }

@@ -1,3 +1,4 @@
+import { isPromise } from "../../base/async.ts";
 import { type Bytes, hex } from "../../base/bytes.ts";
 import type { Identity } from "../../base/identity.ts";
 import { type Cipher, createCipher } from "./cipher.ts";
@@ -101,7 +102,7 @@ export class Prekeys {
     const decrypt = (key: ReceiveKey, cipher: Cipher): Opened | undefined | Promise<Opened | undefined> => {
       const finish = (plaintext: Bytes | undefined) => plaintext && { plaintext, name, key, prekey };
       const result = cipher.open(frame.nonce, head, frame.sealed);
-      return result instanceof Promise ? result.then(finish) : finish(result);
+      return isPromise(result) ? result.then(finish) : finish(result);
     };
     const known = prekey.derived.get(name);
     if (known?.cipher) return decrypt(known, known.cipher);
