@@ -8,18 +8,10 @@ import { test } from "node:test";
 import { long } from "../../internal/testbed/tier.mjs";
 import { freePort } from "../../web/test/real/message-node.mjs";
 import { folder, pack, root, run, start } from "./workspace.mjs";
+import { offline } from "./wrangler.mjs";
 
 const hyroute = process.env.HYROUTE ?? join(root, "bin/hyroute");
 const read = (path) => readFileSync(join(root, path), "utf8");
-
-// With these, wrangler contacts nobody. The banner includes the update check.
-const offline = [
-  "WRANGLER_SEND_METRICS=false",
-  "WRANGLER_SEND_ERROR_REPORTS=false",
-  "WRANGLER_HIDE_BANNER=true",
-  "CLOUDFLARE_CF_FETCH_ENABLED=false",
-  `XDG_CONFIG_HOME=${folder("config")}`,
-];
 
 /** Writes the files into the project, starts its node and its worker, and returns what `client.js` prints. */
 async function develop(t, project, files) {

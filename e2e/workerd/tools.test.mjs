@@ -1,6 +1,7 @@
 // A HyrouteObject under wrappers like those of `vite dev` and Sentry. e2e/package runs the real ones.
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { isLong } from "../../internal/testbed/tier.mjs";
 import { build, deploy } from "./deployment.mjs";
 
 const tools = build("e2e/workerd/tools.wrangler.json");
@@ -12,7 +13,8 @@ async function start(t, vars) {
   t.after(site.stop);
   const me = await site.client();
   const get = async (path) => (await fetch(`${site.workerUrl}/${path}`, { headers: { connection: "close" } })).json();
-  const ask = async (value = "count") => (await me.request(address, value, { deadline: 60_000, timeout: 60_000 })).value;
+  const ask = async (value = "count") =>
+    (await me.request(address, value, { deadline: 60_000, timeout: 60_000 })).value;
   const sees = (kind, value = null) => site.workerd.prints(new RegExp(`${kind} ${value}\\.`));
   return { me, get, ask, sees };
 }
@@ -42,7 +44,7 @@ for (const [host, vars] of Object.entries({ "a development server": {}, "a trace
       };
       const expected = [];
       let version = 1;
-      for (let count = 2; count <= 3; count++) {
+      for (let count = 2; count <= (isLong ? 10 : 2); count++) {
         await get(`save?version=${++version}`);
         assert.deepEqual(await ask(), { version, count });
         for (const [kind, send] of Object.entries(senders)) {

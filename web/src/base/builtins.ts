@@ -119,7 +119,7 @@ export function builtin<Name extends keyof Builtins>(name: Name): Builtins[Name]
   return process.getBuiltinModule(`node:${name}`);
 }
 
-/** Whether this is a runtime other than Node.js whose node:crypto is only an imitation. */
+/** Whether this is a runtime other than Node.js whose node:crypto is only an imitation, or throws. */
 export function imitatesNode(): boolean {
-  return ["Deno", "Bun", "WebSocketPair"].some((name) => name in globalThis);
+  return ["Deno", "Bun", "WebSocketPair", "EdgeRuntime"].some((name) => name in globalThis);
 }
