@@ -18,6 +18,10 @@ class Base extends HyrouteObject {
     return 2 * number;
   }
 
+  half(number) {
+    return number / 2;
+  }
+
   status() {
     return { version: this.version ?? null, members: this.room?.members.length ?? null };
   }
@@ -27,6 +31,7 @@ function load(version, hangs = false) {
   return class extends Base {
     constructor(ctx, env) {
       super(ctx, env);
+      this.half = Object.getPrototypeOf(this).half.bind(this);
       console.log(`instance ${++instances}.`);
     }
 
@@ -34,10 +39,13 @@ function load(version, hangs = false) {
       const note = (kind) => (message) => see(kind, message.value, version);
       if (hangs) await new Promise(() => see("hanging", null, version));
       await me.topic("news").subscribe(note("topic"));
-      await me.queue("jobs").consume(note("job"));
+      await me.queue("jobs").consume(async (job) => {
+        if (job.value === "long") await this.#untilReleased();
+        see("job", job.value, version);
+      });
       this.room = await me.join("lobby");
       this.room.on("message", note("room"));
-      if (this.double(1) + super.double(1) !== 4) throw new Error("a call of its own method has waited");
+      if (this.double(1) + super.double(1) + this.half(2) !== 5) throw new Error("a call of its own method has waited");
       this.version = version;
     }
 

@@ -71,6 +71,25 @@ for (const [host, vars] of Object.entries({ "a development server": {}, "a trace
       assert.deepEqual(await next, { version: 2, count: 2 });
     });
 
+    it("lets a running job finish, and does not run it again", async (t) => {
+      const { me, get, ask, sees } = await start(t, vars);
+      await ask();
+      await me.queue("jobs").send("long");
+      await sees("slow");
+      await get("save?version=2");
+      const status = get("object-a/status");
+      await sees("instance", 2);
+      await get("release");
+      await status;
+      await me.queue("jobs").send("next");
+      await sees("job", "next");
+      const jobs = (await get("seen")).seen.filter(([kind]) => kind === "job");
+      assert.deepEqual(jobs, [
+        ["job", "long", 1],
+        ["job", "next", 2],
+      ]);
+    });
+
     it("replaces an onStart that never returns", async (t) => {
       const { get, ask, sees } = await start(t, vars);
       await get("save?version=2&hangs");

@@ -7,7 +7,6 @@ import { platformObject } from "./stand-ins.ts";
 
 /** What a call of the method has to wait for, if anything. */
 type Gate = (method: PropertyKey) => Promise<unknown> | false;
-
 type Method = (...parameters: unknown[]) => unknown;
 
 const gates = new WeakMap<object, Gate>();
@@ -15,6 +14,7 @@ const gates = new WeakMap<object, Gate>();
 const gatedNames = new WeakMap<object, Set<PropertyKey>>();
 // For a function in such a place, the one that does the same without waiting.
 const ungated = new WeakMap<Method, () => Method>();
+// How many calls through `withoutGate` are on the stack.
 let ownCalls = 0;
 
 function ProxiedObject(...parameters: unknown[]): object {
@@ -59,7 +59,7 @@ function gateMethod(prototype: object, name: string): Method {
   return gated;
 }
 
-/** The method for the object's own calls. A spy or a tracer may have wrapped the gated one. */
+/** The method for the object's own calls. A spy, a tracer or `bind` may have wrapped the gated one. */
 function withoutGate(method: Method): Method {
   const known = ungated.get(method);
   if (known) return known();
@@ -79,7 +79,7 @@ function withoutGate(method: Method): Method {
 
 function readOwn(target: object, name: PropertyKey, receiver: object): unknown {
   const value = Reflect.get(target, name, receiver);
-  if (typeof value !== "function" || Object.hasOwn(target, name)) return value;
+  if (typeof value !== "function") return value;
   return gatedNames.get(Object.getPrototypeOf(target))?.has(name) ? withoutGate(value) : value;
 }
 

@@ -5,10 +5,9 @@
 export function platformObject<T extends object>(given: T): T {
   // A proxy has to call methods on its target, or the platform would refuse them, and this one returns its receiver.
   const target = given.valueOf() as T;
-  if (target !== given) return platformObject(target);
-  const parent = Object.getPrototypeOf(given);
+  const parent = Object.getPrototypeOf(target);
   const inheritsFromInstance = parent && !Object.hasOwn(parent, "constructor");
-  return inheritsFromInstance ? platformObject(parent) : given;
+  return inheritsFromInstance ? platformObject(parent) : target;
 }
 
 /** Replaces methods of a platform object, and of its stand-in, which may have copied them. */
