@@ -1,11 +1,14 @@
 // A HyrouteObject under wrappers like those of `vite dev` and Sentry. e2e/package runs the real ones.
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { isLong } from "../../internal/testbed/tier.mjs";
 import { build, deploy } from "./deployment.mjs";
 
 const tools = build("e2e/workerd/tools.wrangler.json");
 const address = "hyperty://localhost/object-a";
+// The node dials ever more slowly while an object's connections last less than 250 ms.
+const workingTime = 300;
 
 /** @param {import("node:test").TestContext} t @param {object} vars */
 async function start(t, vars) {
@@ -42,13 +45,17 @@ for (const [host, vars] of Object.entries({ "a development server": {}, "a trace
         job: (value) => me.queue("jobs").send(value),
         room: (value) => room.broadcast(value),
       };
+      const save = async (version) => {
+        await sleep(workingTime);
+        await get(`save?version=${version}`);
+      };
       const expected = [];
       let version = 1;
-      for (let count = 2; count <= (isLong ? 10 : 2); count++) {
-        await get(`save?version=${++version}`);
+      for (let count = 2; count <= (isLong ? 10 : 3); count++) {
+        await save(++version);
         assert.deepEqual(await ask(), { version, count });
         for (const [kind, send] of Object.entries(senders)) {
-          await get(`save?version=${++version}`);
+          await save(++version);
           await send(version);
           await sees(kind, version);
           expected.push([kind, version, version]);

@@ -36,6 +36,8 @@ interface Connection {
   greeted: boolean;
   /** The node has had its `open` from an earlier instance, so the runtime's is answered here. */
   resuming: boolean;
+  /** See `skipFarewell`. */
+  skipsFarewell?: true;
 }
 
 export function isNodeSocket(socket: WebSocket): boolean {
@@ -179,6 +181,11 @@ export class NodeLink {
     this.#end(closeReplaced);
   }
 
+  /** Lets the socket end as in an eviction. The node takes a runtime's farewell for a failed start, and pauses. */
+  skipFarewell(): void {
+    if (this.#connection) this.#connection.skipsFarewell = true;
+  }
+
   /** Passes on more than the handshake from now on: the application has its listeners in place. */
   release(): void {
     this.#held = false;
@@ -225,6 +232,8 @@ export class NodeLink {
       connection.resuming = false;
       connection.queue.unshift(...connection.state.replay(data as string));
       inMicrotask(() => this.#drain());
+    } else if (connection?.skipsFarewell && isFarewell(data)) {
+      this.closed();
     } else if (connection?.socket.readyState === 1) {
       this.#sentAcks.add(data);
       connection.socket.send(data);
@@ -258,6 +267,10 @@ function isAboutKeys(data: string | Bytes): boolean {
   return (
     typeof data === "string" && /^\{"id":0,"type":"\w+","from":"[^"]+","to":"(?:mn:\/session|[^"]+\/keys)"/.test(data)
   );
+}
+
+function isFarewell(data: string | Bytes): boolean {
+  return typeof data === "string" && /^\{"id":\d+,"type":"close","from":"[^"]+","to":"mn:\/session"/.test(data);
 }
 
 function close(socket: WebSocket, code: number): void {

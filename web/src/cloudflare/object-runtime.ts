@@ -211,6 +211,7 @@ export class ObjectRuntime {
     const { client } = this.#session ?? {};
     const resources = this.#resources;
     if (!client || client.ended || !resources) return;
+    this.link.skipFarewell();
     await new Promise((resolve) => afterRunningWork(client, resources, () => resolve(this.#interrupt())));
   }
 
