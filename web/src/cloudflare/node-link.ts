@@ -7,6 +7,7 @@ import type { HibernatableSocket, ObjectState } from "./platform.ts";
 import { SentAcks } from "./sent-acks.ts";
 import { type SocketData, type SocketFacts, SocketState } from "./socket-state.ts";
 import type { SqlStore } from "./sql-store.ts";
+import { attached, platformObject, replaceMethods } from "./stand-ins.ts";
 
 declare const WebSocketPair: new () => { 0: WebSocket; 1: HibernatableSocket };
 
@@ -35,6 +36,8 @@ interface Connection {
   greeted: boolean;
   /** The node has had its `open` from an earlier instance, so the runtime's is answered here. */
   resuming: boolean;
+  /** See `skipFarewell`. */
+  skipsFarewell?: true;
 }
 
 export function isNodeSocket(socket: WebSocket): boolean {
@@ -43,18 +46,23 @@ export function isNodeSocket(socket: WebSocket): boolean {
 
 /** Leaves the node's socket out of `ctx.getWebSockets`, so that the application's broadcasts do not reach it. */
 export function hideNodeSockets(ctx: ObjectState): void {
-  ctx.getWebSockets = (wanted) => {
-    const hidden = nodeSockets(ctx);
-    return allSockets(ctx, wanted).filter((socket) => !hidden.includes(socket));
-  };
+  const allSockets = socketFinder(ctx);
+  replaceMethods(ctx, {
+    getWebSockets(wanted) {
+      const hidden = nodeSockets(ctx);
+      return allSockets(wanted).filter((socket) => !hidden.includes(socket));
+    },
+  });
 }
 
 function nodeSockets(ctx: ObjectState): HibernatableSocket[] {
-  return allSockets(ctx, tag).filter(isNodeSocket);
+  return socketFinder(ctx)(tag).filter(isNodeSocket);
 }
 
-function allSockets(ctx: ObjectState, wanted: string | undefined): HibernatableSocket[] {
-  return (Object.getPrototypeOf(ctx) as ObjectState).getWebSockets.call(ctx, wanted);
+/** The platform's own `getWebSockets`. */
+function socketFinder(given: ObjectState): ObjectState["getWebSockets"] {
+  const ctx = platformObject(given);
+  return attached(ctx, "sockets", () => ctx.getWebSockets.bind(ctx));
 }
 
 function attachmentOf(socket: WebSocket): Attachment["hyroute"] | undefined {
@@ -145,7 +153,7 @@ export class NodeLink {
   }
 
   owns(socket: WebSocket): boolean {
-    return this.#connection?.socket === socket;
+    return this.#connection?.socket === platformObject(socket);
   }
 
   /** Whether the runtime's message tells the other side nothing new. When resuming, its `open` does not even leave. */
@@ -171,6 +179,11 @@ export class NodeLink {
   /** Closes the socket so that the node does not dial again. */
   dismiss(): void {
     this.#end(closeReplaced);
+  }
+
+  /** Lets the socket end as in an eviction. The node takes a runtime's farewell for a failed start, and pauses. */
+  skipFarewell(): void {
+    if (this.#connection) this.#connection.skipsFarewell = true;
   }
 
   /** Passes on more than the handshake from now on: the application has its listeners in place. */
@@ -219,6 +232,8 @@ export class NodeLink {
       connection.resuming = false;
       connection.queue.unshift(...connection.state.replay(data as string));
       inMicrotask(() => this.#drain());
+    } else if (connection?.skipsFarewell && isFarewell(data)) {
+      this.closed();
     } else if (connection?.socket.readyState === 1) {
       this.#sentAcks.add(data);
       connection.socket.send(data);
@@ -252,6 +267,10 @@ function isAboutKeys(data: string | Bytes): boolean {
   return (
     typeof data === "string" && /^\{"id":0,"type":"\w+","from":"[^"]+","to":"(?:mn:\/session|[^"]+\/keys)"/.test(data)
   );
+}
+
+function isFarewell(data: string | Bytes): boolean {
+  return typeof data === "string" && /^\{"id":\d+,"type":"close","from":"[^"]+","to":"mn:\/session"/.test(data);
 }
 
 function close(socket: WebSocket, code: number): void {
