@@ -218,7 +218,8 @@ export class Loop {
   #ask(): void {
     if (this.#asked) return;
     this.#asked = true;
-    if (typeof MessageChannel !== "function") return void setTimeout(this.#nextTask); // some versions of workerd
+    // Some versions of workerd have no MessageChannel, and that of Next.js's edge routes throws.
+    if (typeof MessageChannel !== "function" || "EdgeRuntime" in globalThis) return void setTimeout(this.#nextTask);
     if (!this.#channel) {
       this.#channel = new MessageChannel();
       this.#channel.port1.onmessage = this.#nextTask;

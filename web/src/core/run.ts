@@ -219,6 +219,8 @@ function disableIfIdle(): void {
 function createStorage(): AsyncStorage | undefined {
   // workerd cannot disable it, and a run that is cut off by an eviction would never be released.
   if ("WebSocketPair" in globalThis) return undefined;
+  // In Next.js's edge routes, getBuiltinModule throws.
+  if ("EdgeRuntime" in globalThis) return undefined;
   hooks = (globalThis as { process?: NodeProcess }).process?.getBuiltinModule?.("node:async_hooks");
   return hooks && new hooks.AsyncLocalStorage();
 }

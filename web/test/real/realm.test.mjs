@@ -26,6 +26,7 @@ test("a runtime in a sandbox takes the host's module, and encrypts with the host
   const globals = Object.fromEntries(hostNames.split(/\s+/).map((name) => [name, globalThis[name]]));
   const edge = { EdgeRuntime: "edge-runtime", process: { env: {}, getBuiltinModule: unsupported }, WebSocket };
   const sandbox = createContext({ ...globals, ...edge }, { codeGeneration: { wasm: false } });
+  sandbox.MessageChannel = unsupported;
   runInContext(outputFiles[0].text, sandbox);
 
   const peer = await connect(node.url, { module, encryption: "require" });
@@ -34,6 +35,8 @@ test("a runtime in a sandbox takes the host's module, and encrypts with the host
   await peer.ready;
   const me = await sandbox.hyroute.connect(node.url, { module, encryption: "require" });
   t.after(() => me.close());
+  me.on("message", async (message) => message.reply(await message.value));
+  assert.equal((await peer.request(me.address, "echo")).value, "echo");
   for (const number of [21, 4]) {
     const { value, encrypted } = await me.request(peer.address, number);
     assert.deepEqual([value, encrypted], [2 * number, true]);
