@@ -30,6 +30,8 @@ jobs:
     uses: ./.github/workflows/run.yml
     with:
       command: make ${{ matrix.name }} FUZZTIME=2m
+      # Cloudflare's Vite plugin needs a newer Node.js.
+      node: ${{ matrix.name == 'package' && 'lts/*' || '20' }}
       minutes: 350
 
   release:

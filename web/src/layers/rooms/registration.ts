@@ -84,10 +84,8 @@ export class Registration {
   #stopped = false;
   // Withdraws a join that followed the login, and would otherwise follow a later one.
   #firstJoin: AbortController | undefined;
-  // The first join is on a socket that has yet to come up, and needs no check when that one does.
+  // The first join, or an intact membership, is on a socket that has yet to come up, and needs no check when it does.
   #followsLogin: boolean;
-  // Nor does the socket that the previous instance had.
-  #continuesSocket = false;
   #syncPending = false;
   // Counts the syncs and the changes that call for one.
   #doubts = 0;
@@ -136,7 +134,7 @@ export class Registration {
     if (unsaved) void this.#state.change();
     const { up } = this.#port.node();
     const intact = !!this.#settings.intact && !unsaved && !lostAt && !lostFeed;
-    this.#continuesSocket = intact && !up;
+    this.#followsLogin = intact && !up;
     if (up && !intact) this.#checkService();
   }
 
@@ -152,8 +150,8 @@ export class Registration {
   /** Follows the connection. Without notices `reset` counts too, because a service can move while that stays up. */
   notice(change: Change): void {
     if (change === "reset" && this.#port.node().notifies) return;
-    const carriedJoin = this.#continuesSocket || (this.#followsLogin && this.epoch === 0);
-    if (change === "up" || change === "down") this.#followsLogin = this.#continuesSocket = false;
+    const carriedJoin = this.#followsLogin && (this.epoch === 0 || !!this.#settings.saved);
+    if (change === "up" || change === "down") this.#followsLogin = false;
     if (change === "up" && carriedJoin) return;
     if (change === "up" || change === "reset" || change === "recheck") this.#checkService();
     else if (change === "down" && this.#admission) this.#wentDown();
