@@ -62,8 +62,8 @@ export function findInstanceNow(module: WebAssembly.Module): Instance {
   return new Instance(module, new WebAssembly.Instance(module, wasi.imports), wasi);
 }
 
-// A page has few runtimes, and some browsers do not let it make an instance synchronously.
-function sharesInstances(): boolean {
+/** A page has few runtimes, and some browsers do not let it make an instance synchronously. */
+export function sharesInstances(): boolean {
   return !("document" in globalThis);
 }
 

@@ -1,6 +1,7 @@
 import { download } from "../base/download.ts";
 import { HyrouteError } from "../base/errors.ts";
 import { Door } from "./door.ts";
+import { sharesInstances } from "./instance.ts";
 import { checkAllowed, compile, isWorkerd, type ModuleSource, Unavailable } from "./module.ts";
 
 // About 8 s, which is within the default `readyTimeout`. A page cannot tell a network failure from a refusal by CORS.
@@ -13,6 +14,8 @@ const spare = new WeakMap<WebAssembly.Module, Promise<Door>>();
 const preparing = new WeakSet<object>();
 // The module beside the script, once it has worked. To compile it again would take half the time of a `connect`.
 let defaultModule: WebAssembly.Module | undefined;
+// The first attempt at that. Runtimes that start together wait for it, so that they can share an instance too.
+let firstAttempt: Promise<void> | undefined;
 
 /** Where hyroute.wasm is by default. Throws `module` in a bundle that is no ES module, and so has no URL. @internal */
 export function beside(): URL {
@@ -47,6 +50,15 @@ export function isOwnPromise(source: ModuleSource | undefined): boolean {
 
 /** Makes an instance. A failed download is repeated while `again` says so; `late` is true after 8 s or more. @internal */
 export async function instantiate(source: ModuleSource | undefined, again: (late: boolean) => boolean): Promise<Door> {
+  const attempt = (): Promise<Door> => makeDoor(source, again);
+  if (source || !sharesInstances()) return attempt();
+  if (firstAttempt) return firstAttempt.then(attempt);
+  const door = attempt();
+  firstAttempt = Promise.allSettled([door]).then(() => undefined);
+  return door;
+}
+
+async function makeDoor(source: ModuleSource | undefined, again: (late: boolean) => boolean): Promise<Door> {
   const code = await fetchModule(source ?? defaultModule, again);
   const prepared = spare.get(code);
   spare.delete(code);

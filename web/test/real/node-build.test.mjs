@@ -18,6 +18,21 @@ test("an uncaught error prints a short line and real names", () => {
   assert.match(stderr, /at concurrencyOf /);
 });
 
+test("runtimes that start together share one instance of the module", () => {
+  const { stdout } = run(`import { connect } from "hyroute";
+    const { instantiate } = WebAssembly;
+    let instances = 0;
+    WebAssembly.instantiate = (module, imports) => {
+      if (imports?.wasi_snapshot_preview1) instances++;
+      return instantiate(module, imports);
+    };
+    const all = await Promise.all(Array.from({ length: 20 }, () => connect("ws://localhost:1/ws")));
+    await Promise.all(all.map((me) => me.stats()));
+    await Promise.all(all.map((me) => me.close()));
+    console.log(instances);`);
+  assert.equal(stdout.trim(), "1");
+});
+
 test("no entry point gives Node.js minified code, or a second copy of the client", () => {
   const entries = Object.values(JSON.parse(read("package.json")).exports);
   const scripts = entries.map((entry) => entry.node ?? entry.default).filter((path) => /\.c?js$/.test(path));
