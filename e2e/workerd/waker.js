@@ -65,12 +65,15 @@ export class Waker extends HyrouteObject {
   }
 
   async closing(me) {
-    await me.queue(this.name).consume(async ({ value }) => {
+    const obey = async ({ value }) => {
       this.#note(value);
+      if (value === "fail") return scheduler.wait(3000).then(() => Promise.reject(new Error("it fails on purpose")));
       await this.destroy();
-      await scheduler.wait(100);
+      if (value === "close and send") await this.send("hyperty://localhost/client", "closed");
+      else await scheduler.wait(1500);
       this.#note("destroyed");
-    });
+    };
+    await me.queue(this.name).consume(obey, { concurrency: 2 });
   }
 
   async repeating(me) {
@@ -79,14 +82,18 @@ export class Waker extends HyrouteObject {
   }
 
   async forgetting() {
-    await this.ctx.storage.get("something else");
+    await this.ctx.storage.get("topic");
+  }
+
+  async counting() {
+    await this.ctx.storage.get("count");
   }
 
   async onMessage(message) {
     const { watch } = message.value;
     if (typeof message.value === "number") this.#note(message.value);
     if (watch) {
-      await this.ctx.storage.put("topic", watch);
+      await this.ctx.storage.put({ topic: watch, count: 1 });
       await this.#watch(await this.runtime(), watch);
     }
     message.reply(this.#settings);

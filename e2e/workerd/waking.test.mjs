@@ -121,11 +121,11 @@ describe("an object that wakes", { concurrency: true }, () => {
     );
   });
 
-  it("counts a reset against the job that caused it, and a job that destroys it as done", async (t) => {
+  it("counts a reset against the job that caused it", async (t) => {
     const settings =
       "addressSettings:\n  - {match: object-crashing, maxDeliveryAttempts: 3, deadLetter: 'queue:///failed'}\n";
     const { me, events } = await start(t, settings);
-    for (const name of ["object-crashing", "object-closing"]) await ask(me, name);
+    await ask(me, "object-crashing");
     const dead = [];
     await me.queue("failed").consume(({ value }) => void dead.push(value));
     for (const job of ["bad", "good"]) await me.queue("object-crashing").send(job);
@@ -133,17 +133,29 @@ describe("an object that wakes", { concurrency: true }, () => {
     const runs = (await events("object-crashing")).filter((job) => job === "bad").length;
     assert.deepEqual(dead, ["bad"]);
     assert.ok(runs <= 4, `${runs} runs`); // the first reset has two suspects
-
-    await me.queue("object-closing").send("close");
-    await poll(async () => (await events("object-closing")).includes("destroyed"));
-    await me.queue("object-closing").send("next");
-    const next = await new Promise((resolve) => me.queue("object-closing").consume(resolve));
-    assert.deepEqual([next.value, await events("object-closing")], ["next", ["close", "destroyed"]]);
   });
 
-  it("hibernates with what it has subscribed to on demand only if onStart may repeat that", async (t) => {
+  it("runs a job that destroys it once, and returns another that fails afterwards", async (t) => {
+    const { site, me, events } = await start(t);
+    (await site.client({ name: "client" })).on("message", () => {});
+    await ask(me, "object-closing-1");
+    for (const job of ["fail", "close"]) await me.queue("object-closing-1").send(job);
+    await poll(async () => (await events("object-closing-1")).includes("destroyed"));
+    const next = await new Promise((resolve) => me.queue("object-closing-1").consume(resolve));
+    assert.deepEqual([next.value, await events("object-closing-1")], ["fail", ["fail", "close", "destroyed"]]);
+
+    // The send starts the next object of that name, which consumes the queue too.
+    await ask(me, "object-closing-2");
+    await me.queue("object-closing-2").send("close and send");
+    await poll(async () => (await events("object-closing-2")).includes("destroyed"));
+    await me.queue("object-closing-2").send("fail");
+    await poll(async () => (await events("object-closing-2")).includes("fail"));
+    assert.deepEqual((await events("object-closing-2")).slice(0, 3), ["close and send", "destroyed", "fail"]);
+  });
+
+  it("hibernates with what it has subscribed to on demand only if onStart reads its name", async (t) => {
     const { site, me, seen, events, rest } = await start(t);
-    const names = ["object-repeating", "object-forgetting", "object-bare"];
+    const names = ["object-repeating", "object-forgetting", "object-counting"];
     const watch = (name) => me.request(address(name), { watch: name });
     const afterAMinute = async () => {
       await seen("skip=60000");

@@ -74,6 +74,7 @@ export class StoredSession implements SavedSession {
   #previousSerial: number | undefined;
   #outbox!: Outbox;
   #open = false;
+  #storing = true;
 
   constructor(store: Store, hooks: SessionHooks = {}) {
     this.#store = store;
@@ -202,6 +203,11 @@ export class StoredSession implements SavedSession {
     this.#committer.ignored();
   }
 
+  /** The store is being deleted. The runtime goes on from memory until it has closed. */
+  stopStoring(): void {
+    this.#storing = false;
+  }
+
   /** The hook `held` no longer holds. */
   release(): void {
     this.#committer.retry();
@@ -241,6 +247,7 @@ export class StoredSession implements SavedSession {
   }
 
   #writeState(): boolean {
+    if (!this.#storing) return true;
     const { loop, options } = this.client;
     const take = (machine: Machine): Bytes => machine.changes(this.#wantsAll());
     // With events queued, the outbox is ahead of the core.

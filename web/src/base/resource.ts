@@ -8,6 +8,8 @@ export type ResourceKind = "consumer" | "temporary queue" | "room" | "log" | "lo
 export interface Resource<State> {
   /** An address below the runtime's URL that nothing else uses. */
   readonly address: string;
+  /** What the application has named to get it, if that is not its name. */
+  readonly subject?: string;
   ended(): boolean;
   /** It has work that is only in memory. */
   busy?(): boolean;
@@ -35,8 +37,8 @@ export interface Slot<State> {
 export interface Hibernation {
   /** Replaces `Self.run` towards the services, for which the instances are one run. */
   readonly run: string;
-  /** The object is being destroyed, so there is no next instance. */
-  readonly destroying: boolean;
+  /** Present once the object is destroyed. Resolves when a new one of that name starts. */
+  readonly destroyed: Promise<void> | undefined;
   /** The wall clock in milliseconds, which unlike `Port.now` is the same for all instances. */
   wall(): number;
   /** Runs a call that creates a resource. `name` identifies it among those of its kind. */

@@ -5,7 +5,7 @@ import type { StoredSession } from "../stored-session.ts";
 import { type Alarms, recoveryDelay } from "./alarms.ts";
 import { type Listening, listensElsewhere } from "./listening.ts";
 import type { NodeLink } from "./node-link.ts";
-import { onDemandTime, type Resources } from "./resources.ts";
+import type { Resources } from "./resources.ts";
 
 const checkInterval = 500;
 // Usually this alarm finds nothing left to do. It comes early, because the platform counts idle time from it.
@@ -81,12 +81,16 @@ export class IdleMonitor {
   }
 
   // The platform evicts an instance that has no events, even if it has a timer.
-  #stayAwake(transient: string, now: number): void {
+  #stayAwake(now: number): void {
     if (this.#alarms.runtime === Infinity) this.#alarms.runtime = now + retryInterval;
     this.#awakeSince ??= now;
-    if (now - this.#awakeSince < onDemandTime) return;
+    if (now - this.#awakeSince < retryInterval) return;
     this.#awakeSince = Infinity;
-    console.warn(`hyroute: the ${transient} keeps the object awake; set it up in onStart, so that it can hibernate`);
+    void this.#resources.beginTrials().then(() => {
+      const { transient } = this.#resources;
+      const advice = "store its name, and set it up in onStart too, so that it can hibernate";
+      if (transient) console.warn(`hyroute: the ${transient} keeps the object awake; ${advice}`);
+    });
   }
 
   #setAlarm(time: number): void {
@@ -104,7 +108,7 @@ export class IdleMonitor {
     const handling = this.#alarms.busy || client.endpoints.list().some((inbox) => inbox.runs.length > 0);
     const { transient, busy } = this.#resources;
     this.reviewListening();
-    if (transient) this.#stayAwake(transient, now);
+    if (transient) this.#stayAwake(now);
     else this.#awakeSince = undefined;
     if (this.#active || awaited || handling || transient || busy || this.#link.connecting) {
       this.#active = false;

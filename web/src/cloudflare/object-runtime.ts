@@ -19,7 +19,7 @@ import { afterRunningWork } from "./running-work.ts";
 import { platformStorage } from "./shared-storage.ts";
 import { SqlStore } from "./sql-store.ts";
 import { attached, platformObject } from "./stand-ins.ts";
-import { watchReads } from "./storage-reads.ts";
+import { StorageReads } from "./storage-reads.ts";
 
 const optionNames = ["concurrency", "encryption", "pins", "policy", "decide", "warning", "trace"] as const;
 
@@ -57,6 +57,7 @@ export class ObjectRuntime {
   // Undefined once the runtime was interrupted.
   #resources: Resources | undefined;
   #starting: Promise<Runtime> | undefined;
+  #nextStart = deferred();
   #destroying: Promise<unknown> | undefined;
   #started = false;
   #transactions = 0;
@@ -175,14 +176,19 @@ export class ObjectRuntime {
   async destroy(): Promise<void> {
     // A start that is under way would write to the deleted storage.
     if (this.#starting && !this.#me) await this.call(async () => {}).catch(() => {});
-    if (this.#resources) this.#resources.destroying = true;
-    const deleting = Promise.resolve(this.#me?.close()).then(() => {
+    const resources = this.#resources;
+    // The caller may be a job, whose result the runtime can send only after this has returned.
+    const outlasts = !!resources && (resources.busy || !!resources.destroyed);
+    if (resources) resources.destroyed = this.#nextStart.promise;
+    const closed = Promise.resolve(this.#me?.close());
+    const deleting = (outlasts ? Promise.resolve() : closed).then(() => {
       this.destroyed = true;
+      this.#session?.stopStoring();
       this.listening.set(false);
-      this.link.dismiss();
       return Promise.all([this.alarms.clear(), this.#deleteAll()]);
     });
-    this.#destroying = deleting.catch(() => {});
+    const dismissed = closed.then(() => this.link.dismiss());
+    this.#destroying = Promise.allSettled([deleting, dismissed]);
     await deleting;
   }
 
@@ -226,6 +232,8 @@ export class ObjectRuntime {
     const application = this.#application;
     const superseded = this.#superseded.promise;
     this.#started = false;
+    this.#nextStart.resolve();
+    this.#nextStart = deferred();
     await Promise.all([this.#session?.client.close(), this.#destroying]);
     this.destroyed = false;
     const { options } = application;
@@ -272,9 +280,7 @@ export class ObjectRuntime {
   }
 
   async #runOnStart(onStart: () => unknown, resources: Resources, superseded: Promise<never>): Promise<void> {
-    const stopWatching = watchReads(this.#storage, () => {
-      resources.startReadsStorage = true;
-    });
+    resources.reads = new StorageReads(this.#storage);
     try {
       const started = onStart();
       this.link.release();
@@ -285,7 +291,7 @@ export class ObjectRuntime {
       await this.#interrupt();
       throw error;
     } finally {
-      stopWatching();
+      resources.reads.stop();
     }
   }
 }

@@ -6,14 +6,13 @@ import { awaitsNode } from "../layers/hibernation.ts";
 import type { Change } from "../layers/port.ts";
 import type { StoredSession } from "../stored-session.ts";
 import { HeldMessages } from "./held-messages.ts";
+import { type StorageReads, wordsOf } from "./storage-reads.ts";
 
 // How long handlers wait for the calls that `onStart` has begun without awaiting them.
 const setUpTime = 10_000;
 const setUpCheck = 5;
 // Enough for those calls to get through a few reads of the storage, which take no timer.
 const setUpMicrotasks = 100;
-/** How long a resource that was set up on demand keeps the object awake in any case. */
-export const onDemandTime = 60_000;
 // The version of StoredResources, and of each kind's state in it.
 const format = 1;
 // These receive nothing by themselves.
@@ -37,8 +36,8 @@ interface StoredResources {
   readonly list: Stored[];
   /** The runtime was closed, so it has not crashed. */
   readonly closed?: true;
-  /** An `onStart` has failed to repeat a resource that was on trial. */
-  readonly failedTrial?: true | undefined;
+  /** The name of the latest resource on trial that `onStart` has not repeated. */
+  readonly failedTrial?: string | undefined;
 }
 
 interface Entry {
@@ -47,14 +46,15 @@ interface Entry {
   readonly resource: Resource<unknown>;
   /** `onStart` has set it up, and so will again after hibernation. */
   readonly repeated: boolean;
-  readonly since: number;
+  /** See `Stored`. */
+  onTrial?: true;
 }
 
 /** The consumers, rooms and logs of an object. Those that `onStart` sets up continue the previous instance's. */
 export class Resources implements Hibernation {
-  destroying = false;
-  /** `onStart` has read the storage, so it may set up more the next time. */
-  startReadsStorage = false;
+  destroyed: Promise<void> | undefined;
+  /** Those of `onStart`. */
+  reads: StorageReads | undefined;
   readonly #session: () => StoredSession;
   readonly #socketEndedAt: number;
   readonly #held: HeldMessages;
@@ -69,7 +69,7 @@ export class Resources implements Hibernation {
   #settingUp = 0;
   // The node may have forgotten something since the previous instance.
   #doubted = false;
-  #failedTrial = false;
+  #failedTrial: string | undefined;
   #idle = false;
   // What the store holds.
   #written: unknown;
@@ -102,7 +102,7 @@ export class Resources implements Hibernation {
 
   /** Describes one that would end with this instance, if there is any. */
   get transient(): string | undefined {
-    const entry = this.#open().find((entry) => receives(entry) && !entry.repeated && !this.#isOnTrial(entry));
+    const entry = this.#open().find((entry) => receives(entry) && !entry.repeated && !entry.onTrial);
     return entry && `${entry.kind} ${entry.name}`;
   }
 
@@ -121,7 +121,7 @@ export class Resources implements Hibernation {
         discard: (notice) => this.#end(former, notice),
         fill: (resource) => {
           if (former) this.#settled.add(former);
-          this.#entries.add({ kind, name, resource, repeated, since: Date.now() });
+          this.#entries.add({ kind, name, resource, repeated });
         },
       });
     } finally {
@@ -142,6 +142,20 @@ export class Resources implements Hibernation {
 
   ignored(): void {
     this.#session().ignored();
+  }
+
+  /**
+   * Lets the resources that were set up on demand hibernate if the next `onStart` will read their names from the
+   * storage. Only running it would show for certain that it sets them up.
+   */
+  async beginTrials(): Promise<void> {
+    const stored = await this.reads?.words();
+    const failed = this.#failedTrial ?? this.#previous?.failedTrial;
+    for (const entry of this.#open()) {
+      // A program often adds a prefix to what it has stored.
+      const word = wordsOf(entry.resource.subject ?? entry.name).at(-1) ?? "";
+      if (receives(entry) && !entry.repeated && entry.name !== failed && stored?.has(word)) entry.onTrial = true;
+    }
   }
 
   hold(address: string, deliver: () => void): boolean {
@@ -208,17 +222,8 @@ export class Resources implements Hibernation {
     return continues ? undefined : Math.max(this.#socketEndedAt, previous?.wall ?? 0);
   }
 
-  /**
-   * Nothing shows whether the next `onStart` will repeat a resource, except running it. That is tried if its code
-   * depends on the storage, and until it has once failed.
-   */
-  #isOnTrial({ repeated, since }: Entry): boolean {
-    const failed = this.#failedTrial || this.#previous?.failedTrial;
-    return !repeated && this.startReadsStorage && !failed && Date.now() - since >= onDemandTime;
-  }
-
   #failTrial({ kind, name }: Stored): void {
-    this.#failedTrial = true;
+    this.#failedTrial = name;
     console.warn(`hyroute: the ${kind} ${name} has ended with hibernation, because onStart did not set it up again`);
   }
 
@@ -240,9 +245,8 @@ export class Resources implements Hibernation {
   }
 
   #state(): StoredResources | undefined {
-    const open = this.#open().map((entry) => toStored(entry, this.#idle, receives(entry) && this.#isOnTrial(entry)));
-    const list = [...open, ...this.#unsettled()];
-    const failedTrial = this.#failedTrial || this.#previous?.failedTrial || undefined;
+    const list = [...this.#open().map((entry) => toStored(entry, this.#idle)), ...this.#unsettled()];
+    const failedTrial = this.#failedTrial ?? this.#previous?.failedTrial;
     return list.length > 0 || failedTrial ? { format, run: this.run, list, failedTrial } : undefined;
   }
 
@@ -269,12 +273,12 @@ function receives({ kind }: Entry): boolean {
   return !passiveKinds.includes(kind);
 }
 
-function toStored({ kind, name, resource }: Entry, idle: boolean, onTrial: boolean): Stored {
+function toStored({ kind, name, resource, onTrial }: Entry, idle: boolean): Stored {
   const { to, value } = resource.ending?.() ?? {};
   const content = value instanceof Uint8Array ? { notice: fromUtf8(value) } : { request: value };
   const ending = to ? { to, ...content } : undefined;
   // The address comes first, because findEdits recognises an entry by it.
-  return { address: resource.address, kind, name, state: resource.save?.(idle), ending, onTrial: onTrial || undefined };
+  return { address: resource.address, kind, name, state: resource.save?.(idle), ending, onTrial };
 }
 
 function copyJson<T>(value: T): T {

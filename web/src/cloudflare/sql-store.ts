@@ -56,7 +56,7 @@ export class SqlStore implements Store {
 
   // Any statement that may write opens the implicit transaction and closes the output gate.
   begin(): void {
-    this.#query("DELETE FROM _hyroute WHERE 0");
+    this.#select("DELETE FROM _hyroute WHERE 0");
   }
 
   write(changes: Changes): void {

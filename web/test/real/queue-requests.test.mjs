@@ -71,6 +71,22 @@ test("a signal and close free the callers, and replies to them fail no job", asy
   assert.deepEqual(warnings, []);
 });
 
+test("a request that is made as soon as the restarted node is live waits for the queue of its answer", async (t) => {
+  const port = await freePort();
+  let running = await startNode(port);
+  t.after(() => running.stop());
+  const me = await open(t, running.url);
+  await me.queue("restart").consume(echo);
+  await me.queue("restart").request("before");
+  await running.stop();
+  const live = new Promise((resolve) =>
+    me.on("status", ({ kind, status }) => kind === "node" && status === "live" && resolve()),
+  );
+  const answer = live.then(() => me.queue("restart").request("at once"));
+  running = await startNode(port);
+  assert.equal((await answer).value, "at once");
+});
+
 test("a small reply does not wait for the node, and still leaves when its runtime closes", async (t) => {
   let socket;
   class Kept extends WebSocket {

@@ -77,7 +77,7 @@ export class Answers {
     try {
       if (this.#consumer) {
         await port.ready();
-        await this.#consumer.resume();
+        await this.#consumer.renew();
         return;
       }
       this.#at ||= await setUp(port, "temporary queue", "answers", (slot: Slot<string> | undefined) =>

@@ -26,7 +26,7 @@ import { TopicFeed } from "./topic-feed.ts";
 const closeWait = 5000;
 // The time beyond its lease after which the node has probably given up a consumer.
 const longSilence = 20_000;
-// A wake's handlers wait no longer than this for retained messages.
+// How long a woken object's call of `subscribe` waits for its retained messages.
 const retainedWait = 2000;
 const defaultCredit = 64;
 const maxCredit = 4096;
@@ -164,6 +164,7 @@ export class QueueConsumer {
     this.#renewals = new Renewals(port, (anew) => this.#renew(anew), holds);
     slot?.fill({
       address: to,
+      subject: at,
       ended: () => this.#stopped,
       busy: () => this.#workers > 0,
       save: () => ({
@@ -178,11 +179,16 @@ export class QueueConsumer {
   }
 
   /** Replaces `start` for a consumer that the previous instance has started. Failures are retried. */
-  async resume(intact = false): Promise<void> {
+  async resume(intact: boolean): Promise<void> {
     if (intact && !this.#wantsRetained) return this.#renewals.finish(true);
     const awaited = this.#wantsRetained && !awaitsNode(this.#port);
-    const renewed = this.#renew().then((succeeded) => this.#renewals.finish(succeeded));
+    const renewed = this.renew();
     if (awaited) await sleep(this.#port, retainedWait, renewed);
+  }
+
+  /** Asks the node for the consumer again. Failures are retried. */
+  async renew(): Promise<void> {
+    this.#renewals.finish(await this.#renew());
   }
 
   /** `login` is set if the request follows a login that may fail. It is then withdrawn. */
@@ -219,7 +225,7 @@ export class QueueConsumer {
     return [...this.#unsettled];
   }
 
-  /** After `stop`: tells the node that the running jobs are done, because nobody will be left to say so. */
+  /** After `stop`: tells the node that the running jobs are done. */
   acceptRunning(): void {
     if (!this.#leased) return;
     for (const delivery of this.#handling) {

@@ -26,6 +26,9 @@ import { extendedFields, selectorOf } from "./properties.ts";
 import { type Head, line, Requests, retryDelay } from "./requests.ts";
 import { SendOrder } from "./send-order.ts";
 
+// Within the default deadline of the messages that wait for the next object of that name.
+const destroyedJobTime = 25_000;
+
 const contentTypes: Readonly<Record<number, string>> = {
   [formJson]: "application/json",
   [formCbor]: "application/cbor",
@@ -218,9 +221,7 @@ export class DestinationService implements Layer {
   async flush(limit: TimeLimit): Promise<void> {
     for (const consumer of this.#consumers) consumer.stop();
     this.#refuse(new HyrouteError("closed", "this runtime is closed"));
-    // Handlers get little time, because they may be waiting for the close.
-    await sleep(this.#port, closeTime, Promise.all([...this.#consumers].map((consumer) => consumer.idle)));
-    if (this.#port.hibernation?.destroying) for (const consumer of this.#consumers) consumer.acceptRunning();
+    await this.#awaitHandlers();
     const work = [...[...this.#sending].map(({ result }) => result.promise), ...this.#requests.notices];
     await Promise.race([limit.over, Promise.all(work.map((done) => done.then(limit.renew, limit.renew)))]);
     this.#requests.ended = this.#closed;
@@ -228,6 +229,18 @@ export class DestinationService implements Layer {
     const { size } = this.#requests.notices;
     const text = `closed with ${size} unconfirmed acknowledgement(s); those messages may be delivered again`;
     if (size > 0) this.#port.warn({ code: "undelivered", text });
+  }
+
+  // Handlers get little time, because they may be waiting for the close. They do not wait for an object's destruction.
+  async #awaitHandlers(): Promise<void> {
+    const idle = Promise.all([...this.#consumers].map((consumer) => consumer.idle));
+    const reused = this.#port.hibernation?.destroyed;
+    if (!reused) return sleep(this.#port, closeTime, idle);
+    // The next object of that name must not get the job that has destroyed this one.
+    const accepted = reused.then(() => {
+      for (const consumer of this.#consumers) consumer.acceptRunning();
+    });
+    await sleep(this.#port, destroyedJobTime, Promise.race([idle, accepted]));
   }
 
   /** Releases consumers and temporary queues on the node. */
