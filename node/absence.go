@@ -7,6 +7,7 @@ import (
 
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/lag"
+	"github.com/hyroute/hyroute/runtime/address"
 )
 
 const (
@@ -25,18 +26,18 @@ type absence struct {
 	registry, subscriptions int
 }
 
-// afterGrace calls f when a client that is missed now has had so long to return.
-func (n *Node) afterGrace(length time.Duration, f func()) *lag.Timer {
-	return lag.Grace{Since: time.Now(), Length: length, Lag: n.sessionLag()}.Await(n.tasks.after, f)
+// afterGrace calls f when a runtime that is missed now has had so long to return.
+func (n *Node) afterGrace(runtime address.Address, length time.Duration, f func()) *lag.Timer {
+	return lag.Grace{Since: time.Now(), Length: length, Lag: n.sessionLag(runtime)}.Await(n.tasks.after, f)
 }
 
-// sessionLag returns the lag that delays the timers of Config.Clock. Lag is measured in real time, so it says nothing
-// about another clock.
-func (n *Node) sessionLag() lag.Source {
+// sessionLag returns the lag that delays a runtime's timers of Config.Clock. Lag is measured in real time, so it says
+// nothing about another clock.
+func (n *Node) sessionLag(runtime address.Address) lag.Source {
 	if n.config.Clock != (systemClock{}) {
 		return nil
 	}
-	return n.GraceExtension
+	return n.excuses.Extend(n.GraceExtension, lag.Runtime(runtime))
 }
 
 // away starts the timers for a runtime that has lost its socket. They turn the session into a cache, mark its registry
@@ -61,8 +62,8 @@ func (s *session) away() {
 	a := new(absence)
 	s.absence = a
 	a.stopCaching = n.tasks.after(reservedFor, func() { s.cache(a) })
-	a.names = n.afterGrace(n.config.Limits.AbsentAfter, func() { s.depart(a) })
-	a.end = n.afterGrace(n.config.Limits.ForgetAfter, func() { n.routes.forget(s) })
+	a.names = n.afterGrace(s.route.url, n.config.Limits.AbsentAfter, func() { s.depart(a) })
+	a.end = n.afterGrace(s.route.url, n.config.Limits.ForgetAfter, func() { n.routes.forget(s) })
 }
 
 // cache stops the session's memory from causing refusals.

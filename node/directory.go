@@ -179,7 +179,7 @@ func (d *directory) changed(by *mesh.Peer, url string) {
 // reconnect to another. mu is held.
 func (d *directory) keep(r *route) {
 	d.node.routes.retain(r)
-	d.node.afterGrace(d.node.config.Limits.ForgetAfter, func() { d.node.routes.leave(r, nil, 0) })
+	d.node.afterGrace(r.url, d.node.config.Limits.ForgetAfter, func() { d.node.routes.leave(r, nil, 0) })
 }
 
 // displace removes and returns the local session, if any, of a runtime that has opened at another node. The caller must

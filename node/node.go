@@ -13,6 +13,7 @@ import (
 	"github.com/hyroute/hyroute/node/engine"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
 	"github.com/hyroute/hyroute/node/internal/fanout"
+	"github.com/hyroute/hyroute/node/internal/lag"
 	"github.com/hyroute/hyroute/node/internal/registry"
 	"github.com/hyroute/hyroute/node/internal/static"
 	"github.com/hyroute/hyroute/node/internal/upload"
@@ -41,6 +42,7 @@ type Node struct {
 	registry    *registry.Registry
 	allocations *allocationTable
 	wakeups     *wakeups
+	excuses     *lag.Excuses
 	uploads     upload.Gate
 	feeds       *fanout.Hub
 
@@ -64,6 +66,7 @@ func New(c Config) (*Node, error) {
 	}
 	n.catalogue, n.sockets, n.routes = newCatalogue(&n.config), newSocketTable(n), newRouteTable(n)
 	n.lag = newLagMeter(n)
+	n.excuses = newExcuses(n.mesh)
 	n.admission = newAdmission(n.lag.awaitServices)
 	n.departed = &departedSessions{node: n}
 	n.watches = newPeerWatches(n)
@@ -78,7 +81,7 @@ func New(c Config) (*Node, error) {
 		Connected: n.routes.connected, HasSession: n.routes.hasSession,
 		ConnectedHere: n.routes.connectedHere, Abandoned: n.routes.abandoned,
 		AllocatedTo: n.allocations.holder, CutOff: n.cutOff, Assigned: n.assigned, ClockTrusted: n.clockTrusted,
-		TellPeers: n.routes.tellPeers, Lag: n.sessionLag(),
+		TellPeers: n.routes.tellPeers, Lag: n.sessionLag,
 	})
 	var err error
 	n.feeds, err = fanout.New(feedDirectory{n}, n.mesh)

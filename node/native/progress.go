@@ -26,6 +26,11 @@ type laggingRuntime interface {
 	GraceExtension(since time.Time) time.Duration
 }
 
+// An excusingRuntime is a Runtime that knows which clients its node is still connecting.
+type excusingRuntime interface {
+	Excuses() *lag.Excuses
+}
+
 // A silenceTimer fires when a client has made no request for some time, and its socket has moved no backlog that a
 // request could wait behind.
 type silenceTimer struct {
@@ -64,11 +69,14 @@ func (t *silenceTimer) stop() {
 }
 
 // afterGrace runs task in a client's task queue when the client has been away for some time, not counting the time in
-// which the node was too busy to hear it.
+// which the node was too busy to hear it or was connecting it.
 func (s *Service) afterGrace(client address.Address, since time.Time, length time.Duration, task func()) *lag.Timer {
 	grace := lag.Grace{Since: since, Length: length}
 	if r, ok := s.Runtime.(laggingRuntime); ok {
 		grace.Lag = r.GraceExtension
+	}
+	if r, ok := s.Runtime.(excusingRuntime); ok {
+		grace.Lag = r.Excuses().Extend(grace.Lag, lag.Runtime(client))
 	}
 	inTaskQueue := func(delay time.Duration, f func()) func() bool {
 		return time.AfterFunc(delay, func() { s.schedule(client, f) }).Stop

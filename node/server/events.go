@@ -55,7 +55,7 @@ func (e *eventSources) newPublisher(
 	}
 	o := events.Options{
 		Config: e.config, Broker: s.Broker, Syntax: s.Resolver.Syntax(), Members: e.members, Logger: s.Logger,
-		Lag: s.node.GraceExtension,
+		Lag: s.node.GraceExtension, Excuses: s.node.Excuses(),
 	}
 	if storage != nil {
 		o.Allowed = storage.formats.gate(journal.Event)

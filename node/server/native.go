@@ -12,6 +12,7 @@ import (
 	"github.com/hyroute/hyroute/internal/serving"
 	"github.com/hyroute/hyroute/internal/sleep"
 	"github.com/hyroute/hyroute/node"
+	"github.com/hyroute/hyroute/node/internal/lag"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
 	"github.com/hyroute/hyroute/node/internal/sessioncost"
@@ -122,6 +123,9 @@ func (n *nativeService) Progress(client address.Address) pacing.Progress {
 func (n *nativeService) GraceExtension(since time.Time) time.Duration {
 	return n.node.GraceExtension(since)
 }
+
+// Excuses lets the queue service wait for clients that a node is still connecting.
+func (n *nativeService) Excuses() *lag.Excuses { return n.node.Excuses() }
 
 // Send implements native.Runtime.
 func (n *nativeService) Send(to, lane string, value []byte, lost func(error)) {

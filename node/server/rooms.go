@@ -105,5 +105,6 @@ func roomOptions(s Services, grace time.Duration) rooms.Options {
 		Auth: s.Auth, Resolver: s.Resolver, Budget: s.Budget, Grace: grace, Prekey: s.node.Prekey,
 		Observer: s.events.roomObserver(), Feeds: s.node.Feeds(), Connections: s.windows, Runs: s.runs,
 		Recheck: s.node.Recheck, WatchConnections: s.node.WatchConnections, Lag: s.node.GraceExtension,
+		Excuses: s.node.Excuses(),
 	}
 }

@@ -14,7 +14,9 @@ type presence struct {
 	subject   Subject
 	live      bool
 	members   int       // for a room: the number of its live members
-	since     time.Time // when its absence began
+	missed    time.Time // when its absence began
+	since     time.Time // when its grace period began, which an excuse postpones
+	restored  bool      // an earlier queue owner announced it
 	announced bool
 	entry     *journal.Entry // while it is announced
 	arrival   *list.Element  // while it waits to be announced
@@ -27,6 +29,7 @@ type presence struct {
 type presenceTracker struct {
 	config  destinations.Events
 	lag     lag.Source
+	excuses *lag.Excuses
 	journal *journal.Journal // nil in memory
 	memory  *account
 	// published says which of user.online, room.occupied and member.joined are configured.
@@ -36,6 +39,7 @@ type presenceTracker struct {
 	arrivals   list.List // a room comes before its members
 	absences   list.List // by since, and so by deadline; a room comes after its members
 	departures list.List // in the same order
+	started    time.Time
 	disrupted  time.Time // when clients were last forced to reconnect
 }
 
@@ -76,6 +80,7 @@ func (t *presenceTracker) setLive(p *presence, live bool, now time.Time) {
 	unlink(&t.departures, &p.departure)
 	p.live = live
 	if !live {
+		p.missed = now
 		p.since = now
 		p.absence = t.absences.PushBack(p)
 	}
@@ -95,12 +100,14 @@ func (t *presenceTracker) restore(e *journal.Entry, subject Subject) {
 		p := t.state(subject)
 		unlink(&t.arrivals, &p.arrival)
 		p.announced = true
+		p.restored = true
 		p.entry = e
 	}
 }
 
 // start begins the grace period of all restored subjects, members before rooms.
 func (t *presenceTracker) start(now time.Time) {
+	t.started = now
 	t.disrupted = now
 	for _, members := range []bool{true, false} {
 		for subject, p := range t.states {
@@ -125,12 +132,27 @@ func (t *presenceTracker) deadline(since time.Time) time.Time {
 	return usual
 }
 
+// excused reports whether a node has been connecting a client that would make the subject present. A room keeps such a
+// member listed by itself, except through a restart.
+func (t *presenceTracker) excused(p *presence, now time.Time) bool {
+	awaits := func(client lag.Client, since time.Time) bool {
+		return now.Before(lag.Grace{Since: since, Length: t.config.Grace, Lag: t.excuses.Extend(nil, client)}.End())
+	}
+	isUser := p.subject.Room == ""
+	return isUser && awaits(lag.User(p.subject.User), p.missed) || !isUser && p.restored && awaits(lag.Unknown, t.started)
+}
+
 // due returns at most limit events, in the order in which they must be published.
 func (t *presenceTracker) due(now time.Time, limit int) (events []event) {
 	for t.absences.Len() > 0 {
 		p := t.absences.Front().Value.(*presence)
 		if now.Before(t.deadline(p.since)) {
 			break
+		}
+		if t.excused(p, now) {
+			p.since = now
+			t.absences.MoveToBack(p.absence)
+			continue
 		}
 		unlink(&t.absences, &p.absence)
 		if p.announced {

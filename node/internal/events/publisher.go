@@ -41,13 +41,15 @@ type Source interface {
 	Has(Subject) bool
 }
 
-// Options configure a Publisher. Users, Lag and Allowed may be nil. Members also reports the nodes that start and stop.
+// Options configure a Publisher. Users, Lag, Excuses and Allowed may be nil. Members also reports the nodes that start
+// and stop.
 type Options struct {
 	Config         destinations.Events
 	Broker         broker.Broker // has the topics, and has replayed its journal
 	Syntax         address.Syntax
 	Users, Members Source
 	Lag            lag.Source
+	Excuses        *lag.Excuses
 	Logger         *slog.Logger
 	// Allowed returns an error while some node could not read the stored format of events. Nothing is stored until it
 	// succeeds.
@@ -77,7 +79,7 @@ func New(o Options) (*Publisher, error) {
 	}
 	p.logs.held.Store(o.Allowed != nil)
 	p.presence = presenceTracker{
-		config: config, lag: o.Lag, journal: admission.Journal(), memory: &p.memory,
+		config: config, lag: o.Lag, excuses: o.Excuses, journal: admission.Journal(), memory: &p.memory,
 		published: map[string]bool{}, states: map[Subject]*presence{},
 	}
 	for _, eventType := range []string{userOnline, roomOccupied, memberJoined} {

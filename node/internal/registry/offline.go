@@ -76,10 +76,12 @@ func (o *offlineEntries) shed(bytes int) {
 		if !found {
 			return
 		}
-		recent := !r.graceOver(r.Now().Sub(entry.since), r.ForgetAfter)
+		mayResume := func(runtime address.Address) bool {
+			return !r.graceOver(runtime, r.Now().Sub(entry.since), r.ForgetAfter) && r.HasSession(runtime)
+		}
 		freed := 0
 		err := r.change(entry.url, 0, func(current *engine.Entry) (*engine.Entry, error) {
-			if current == nil || current.Live || current.Absent && recent && r.HasSession(current.Runtime) {
+			if current == nil || current.Live || current.Absent && mayResume(current.Runtime) {
 				return current, nil
 			}
 			freed = entryCost(current)

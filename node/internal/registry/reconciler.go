@@ -82,7 +82,7 @@ func (rc *Reconciler) takeDue() (due []address.Address) {
 	for runtime, since := range rc.suspects {
 		if cutOff {
 			rc.suspects[runtime] = now // a partitioned node cannot tell which runtimes are disconnected
-		} else if rc.registry.graceOver(now.Sub(since), rc.registry.AbsentAfter) {
+		} else if rc.registry.graceOver(runtime, now.Sub(since), rc.registry.AbsentAfter) {
 			delete(rc.suspects, runtime)
 			due = append(due, runtime)
 		}
@@ -91,8 +91,12 @@ func (rc *Reconciler) takeDue() (due []address.Address) {
 }
 
 // graceOver reports whether a runtime that has been away for so long has used up a grace period.
-func (r *Registry) graceOver(away, length time.Duration) bool {
-	return lag.Grace{Since: time.Now().Add(-away), Length: length, Lag: r.Lag}.Over()
+func (r *Registry) graceOver(runtime address.Address, away, length time.Duration) bool {
+	grace := lag.Grace{Since: time.Now().Add(-away), Length: length}
+	if r.Lag != nil {
+		grace.Lag = r.Lag(runtime)
+	}
+	return grace.Over()
 }
 
 // check disconnects the live entries of a runtime that is connected to no node, if this node is assigned to that

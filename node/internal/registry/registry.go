@@ -34,8 +34,9 @@ type Config struct {
 	AnswerSize  int           // the most bytes of an answer that lists entries
 	AbsentAfter time.Duration // how long a runtime may lack a socket until its entries become disconnected
 	ForgetAfter time.Duration // how long such a runtime can resume its session
-	Lag         lag.Source    // delays both; may be nil
 	KeepEntry   time.Duration // how long a disconnected entry is kept
+	// Lag delays AbsentAfter and ForgetAfter. It may be nil.
+	Lag func(runtime address.Address) lag.Source
 
 	Connected     func(runtime address.Address) bool                     // the runtime is connected to some node
 	ConnectedHere func(runtime address.Address) bool                     // the runtime is connected to this node

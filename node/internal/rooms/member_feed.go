@@ -10,6 +10,7 @@ import (
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/feed"
+	"github.com/hyroute/hyroute/node/internal/lag"
 )
 
 // roomWindow is divided among a room's members, because their packets are copies.
@@ -234,7 +235,11 @@ func (f *memberFeed) Post(p *feed.Packet, more bool) {
 	feeder := m.room.service.feeder
 	data := p.AppendTo(roomwire.StartFeed(m.room.partition.epoch, p.Index))
 	p.Records = nil
-	draft := host.Draft{To: m.id, Deadline: feedTimeout, AnswerWithin: feedTimeout}
+	timeout := feedTimeout
+	if m.sleeps { // it may have to wait for a dial, or for its turn to wake
+		timeout += lag.MaxExcuse
+	}
+	draft := host.Draft{To: m.id, Deadline: timeout, AnswerWithin: timeout}
 	draft.Value = delivery.Options{
 		Value: data, Lazy: p.Lazy, Sliding: true, More: more, From: feeder.from, To: m.endpoint, Done: p.Finish,
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hyroute/hyroute/node/internal/cluster/lease"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
+	"github.com/hyroute/hyroute/node/internal/lag"
 )
 
 // failoverTime is how long after a failover members may still be kept from returning: logins wait for elections, joins
@@ -48,6 +49,12 @@ func (s *Service) graceStart(since time.Time) time.Time {
 		return later(start, c.failovers.excusedUntil())
 	}
 	return start
+}
+
+// lagOf is graceStart for a client that a node may still be connecting.
+func (s *Service) lagOf(client lag.Client) lag.Source {
+	own := func(since time.Time) time.Duration { return s.graceStart(since).Sub(since) }
+	return s.options.Excuses.Extend(own, client)
 }
 
 func later(a, b time.Time) time.Time {

@@ -168,8 +168,8 @@ func (c *recovery) replay(m *member) {
 	}
 }
 
-// deadline returns when the recovery ends. Missing members may be waiting behind those of other rooms, or for the
-// service itself.
+// deadline returns when the recovery ends. Missing members may be waiting behind those of other rooms, for the
+// service itself, or for the node to dial them.
 func (c *recovery) deadline() time.Time {
 	if c.witnesses.agree() || time.Since(c.started) >= maxExtension {
 		return c.end
@@ -179,7 +179,7 @@ func (c *recovery) deadline() time.Time {
 	if c.witnesses.allReturned() {
 		return end
 	}
-	start := later(r.service.lastReturn, r.service.graceStart(c.started))
+	start := later(r.service.lastReturn, r.service.lagOf(lag.Unknown).Start(c.started))
 	return later(end, start.Add(r.service.options.Grace))
 }
 

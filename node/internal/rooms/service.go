@@ -37,6 +37,8 @@ type Options struct {
 	MaxMembers int           // per room; default 2,048
 	// Lag is that of the node. It may be nil.
 	Lag lag.Source
+	// Excuses has the members that a node is still connecting. It may be nil.
+	Excuses *lag.Excuses
 	// Prekey returns a runtime's signed prekey, for the member list. It may be nil.
 	Prekey func(runtime address.Address) (prekey string, connected bool)
 	// OpensLog reports whether a room has a log whose secret has this check value. It may be nil.

@@ -27,8 +27,9 @@ type backoff struct {
 
 func newBackoff() *backoff { return &backoff{pause: firstRetry, outageStart: time.Now()} }
 
-// disconnected records a connection that has just ended. An object closes its socket after each failure of its onStart.
-func (b *backoff) disconnected(start, lastTraffic time.Time, closedByObject bool) {
+// disconnected records a connection that has just ended, and reports whether it has lasted so long that the object had
+// been working. An object closes its socket after each failure of its onStart.
+func (b *backoff) disconnected(start, lastTraffic time.Time, closedByObject bool) (worked bool) {
 	// An object that was disconnected during traffic may have stored messages to send. A handshake alone does not count
 	// as traffic, or an object that always fails would be dialled forever.
 	if !closedByObject && lastTraffic.Sub(start) > 5*firstRetry {
@@ -36,10 +37,12 @@ func (b *backoff) disconnected(start, lastTraffic time.Time, closedByObject bool
 		b.lastBusy = lastTraffic
 	}
 	connected := time.Since(start)
-	if connected > slowestStart || !closedByObject && connected > retryFor {
+	worked = connected > slowestStart || !closedByObject && connected > retryFor
+	if worked {
 		b.pause = firstRetry
 		b.outageStart = time.Now()
 	}
+	return worked
 }
 
 func (b *backoff) wasBusy() bool { return time.Since(b.lastBusy) <= retryFor }

@@ -13,6 +13,8 @@ const (
 	dialsPerSecond   = 100
 )
 
+var errNoTurn = errors.New("too many objects are being dialled")
+
 // dialLimits paces the dials to one worker.
 type dialLimits struct {
 	all      chan struct{}
@@ -33,7 +35,7 @@ func (l *dialLimits) acquire(ctx context.Context, o *object) (release func(), er
 	select {
 	case l.all <- struct{}{}:
 	case <-time.After(retryFor):
-		err = errors.New("too many objects are being dialled")
+		err = errNoTurn
 	case <-ctx.Done():
 		err = ctx.Err()
 	}

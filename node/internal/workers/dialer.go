@@ -17,6 +17,7 @@ type Node interface {
 	Wake(name string)
 	Dials(name string) bool
 	RenewNames(name string)
+	Excuse(name, user string) (end func())
 }
 
 // A Dialer is a node.Waker. Its methods are safe for concurrent use.

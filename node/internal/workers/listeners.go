@@ -44,6 +44,12 @@ func (l *listeners) set(name string, listening bool) {
 	}
 }
 
+func (l *listeners) has(name string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.names[name]
+}
+
 func (l *listeners) list() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()

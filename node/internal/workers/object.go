@@ -29,8 +29,10 @@ type object struct {
 
 // maintain connects the object, and reconnects it with exponential backoff for as long as it is needed.
 func (o *object) maintain(ctx context.Context) {
+	defer o.pool.outages.end(o)
 	retries := newBackoff()
 	for ctx.Err() == nil {
+		o.reviewOutage()
 		err := o.serve(ctx, retries)
 		// The node that has taken an object lists it. A listing here too would make the two take it from each other.
 		replaced := websocket.CloseStatus(err) == closeReplaced
@@ -39,6 +41,7 @@ func (o *object) maintain(ctx context.Context) {
 			retries.forgetTraffic() // a further dial would create a destroyed object anew
 		}
 		o.pool.dropUnless(o, func() bool { return o.isNeeded(err, retries) })
+		o.reviewOutage()
 		pause, ifUnwanted := retries.next()
 		sleep.For(ctx, pause)
 		if ifUnwanted > 0 && !o.isWanted() {
@@ -50,6 +53,13 @@ func (o *object) maintain(ctx context.Context) {
 	}
 }
 
+// reviewOutage excuses an object that is not connected, if it listens.
+func (o *object) reviewOutage() {
+	if o.listening.Load() || o.pool.listeners.has(o.name) {
+		o.pool.outages.begin(o)
+	}
+}
+
 // serve dials the object once, and returns why that failed or why the connection has ended.
 func (o *object) serve(ctx context.Context, retries *backoff) error {
 	link, err := o.connect(ctx)
@@ -57,13 +67,21 @@ func (o *object) serve(ctx context.Context, retries *backoff) error {
 		if ctx.Err() == nil && !errors.Is(err, errNotListening) {
 			o.pool.warn(o.name, err)
 		}
+		if !errors.Is(err, errNoTurn) {
+			o.pool.outages.failed(o)
+		}
 		return err
 	}
 	start := time.Now()
 	err = link.run(ctx)
 	o.pool.logger.Debug("object disconnected", "name", o.name, "cause", err)
 	lastTraffic := time.Now().Add(-o.activity.idle())
-	retries.disconnected(start, lastTraffic, websocket.CloseStatus(err) == closeByObject)
+	worked := retries.disconnected(start, lastTraffic, websocket.CloseStatus(err) == closeByObject)
+	if worked {
+		o.pool.outages.end(o)
+	} else {
+		o.pool.outages.failed(o)
+	}
 	return err
 }
 
@@ -96,16 +114,31 @@ func (o *object) connect(ctx context.Context) (*proxy, error) {
 		return nil, err
 	}
 	defer release()
-	terms := dialTerms{durable: p.listeners.durable(), onlyListener: o.listening.Load() && !o.isWanted()}
-	worker, listening, err := dialWorker(ctx, &p.config, p.domain, o.name, terms)
+	worker, listening, err := o.dial(ctx)
 	if err != nil {
 		return nil, err
 	}
 	p.setListening(o, listening)
+	o.reviewOutage()
+	p.outages.connected(o)
 	node, err := dialNode(ctx, p.node, o.name)
 	if err != nil {
 		worker.CloseNow()
 		return nil, err
 	}
 	return &proxy{worker: worker, node: node, object: o}, nil
+}
+
+func (o *object) dial(ctx context.Context) (conn *websocket.Conn, listening bool, err error) {
+	p := o.pool
+	ctx, cancel := p.workload.withTimeout(ctx, dialTimeout)
+	defer cancel()
+	start := time.Now()
+	terms := dialTerms{durable: p.listeners.durable(), onlyListener: o.listening.Load() && !o.isWanted()}
+	conn, listening, err = dialWorker(ctx, &p.config, p.domain, o.name, terms)
+	if err != nil && errors.Is(context.Cause(ctx), errNoAnswer) {
+		p.outages.timedOut(start)
+		return nil, false, errNoAnswer
+	}
+	return conn, listening, err
 }

@@ -29,6 +29,8 @@ type pool struct {
 	logger    *slog.Logger
 	warnings  rate.Sometimes
 	limits    dialLimits
+	outages   *outages
+	workload  workload
 	tasks     sync.WaitGroup
 
 	mu        sync.Mutex
@@ -41,6 +43,7 @@ func newPool(w destinations.Worker, domain string, node Node, listeners *listene
 	return &pool{
 		config: w, domain: domain, node: node, listeners: listeners, logger: logger.With("worker", w.URL),
 		warnings: rate.Sometimes{Interval: warningInterval}, limits: newDialLimits(), objects: map[string]*object{},
+		outages: newOutages(func(name string) func() { return node.Excuse(name, w.User) }),
 	}
 }
 

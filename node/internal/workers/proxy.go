@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	pingInterval = 10 * time.Second // also the pong timeout; both together fit in the default deadline
+	pingInterval = 10 * time.Second // also the pong timeout on an idle worker; both fit in the default deadline
 	// A hibernating object does not refresh its registry entries, which have at least 40 minutes left when it falls idle.
 	renewInterval = 15 * time.Minute
 	idleTimeout   = 30 * time.Minute // unless the object is listening
@@ -26,7 +26,7 @@ const (
 	maxBatchDelay   = 5 * time.Millisecond
 )
 
-// An object tells with these text messages whether it is listening.
+// An object tells with these text messages whether it is listening. It also does so when it has started after a dial.
 const (
 	saysListening    = "listening"
 	saysNotListening = "not listening"
@@ -41,6 +41,7 @@ type proxy struct {
 	object       *object
 	spoke        signal // the object sent a message
 	collected    signal // the node sent a message
+	mark         busyMark
 }
 
 // A signal says that something has happened since it was last received or cleared.
@@ -74,6 +75,8 @@ func (p *proxy) run(ctx context.Context) error {
 	pings := make(chan func(), 1)
 	p.spoke = make(signal, 1)
 	p.collected = make(signal, 1)
+	p.mark.workload = &p.object.pool.workload
+	defer p.mark.set(false)
 	tasks.Go(func() { stop(p.forwardToNode()) })
 	tasks.Go(func() { stop(p.collect(ctx, batches)) })
 	tasks.Go(func() { stop(p.deliver(ctx, batches, pings)) })
@@ -92,8 +95,10 @@ func (p *proxy) forwardToNode() error {
 			return err
 		}
 		p.object.activity.touch()
+		p.mark.set(false)
 		if kind == websocket.MessageText && (string(data) == saysListening || string(data) == saysNotListening) {
 			p.object.pool.setListening(p.object, string(data) == saysListening)
+			p.object.pool.outages.end(p.object)
 			continue
 		}
 		p.spoke.raise()
@@ -159,6 +164,7 @@ func (p *proxy) deliver(ctx context.Context, batches <-chan batch, pings chan<- 
 		if len(batches) > 0 {
 			p.collected.raise()
 		}
+		p.mark.set(true)
 		if err := p.worker.Write(context.Background(), websocket.MessageBinary, b); err != nil {
 			return err
 		}
@@ -219,12 +225,13 @@ func (p *proxy) keepAlive(ctx context.Context, pings <-chan func()) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		limited, cancel := context.WithTimeout(ctx, pingInterval)
+		limited, cancel := p.object.pool.workload.withTimeout(ctx, pingInterval)
 		err := p.worker.Ping(limited)
 		cancel()
 		if err != nil {
 			return fmt.Errorf("no answer to a ping: %w", err)
 		}
+		p.mark.set(false)
 		answered()
 	}
 	return errIdle

@@ -45,8 +45,6 @@ type dialTerms struct {
 func dialWorker(
 	ctx context.Context, w *destinations.Worker, domain, name string, terms dialTerms,
 ) (conn *websocket.Conn, listening bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
 	c := newCredential(domain, name)
 	header := http.Header{
 		"Authorization":    {c.header(purposeDial, w.Secret)},

@@ -42,6 +42,8 @@ func (onlyNode) Wake(string)       {}
 func (onlyNode) Dials(string) bool { return true }
 func (onlyNode) RenewNames(string) {}
 
+func (onlyNode) Excuse(string, string) (end func()) { return func() {} }
+
 func TestCheckNamesTheKey(t *testing.T) {
 	for want, change := range map[string]func(*destinations.Worker){
 		"<nil>":          func(*destinations.Worker) {},

@@ -34,6 +34,8 @@ export interface ListeningHooks {
 export class Listening {
   readonly #store: SqlStore;
   readonly #hooks: ListeningHooks;
+  // The node has dialled, and holds the object's grace periods until it hears that the start is over.
+  #awaited = false;
 
   constructor(store: SqlStore, hooks: ListeningHooks) {
     this.#store = store;
@@ -60,6 +62,7 @@ export class Listening {
   }
 
   dialled(): void {
+    this.#awaited = this.active;
     if (this.active) this.#schedule(this.#stored);
   }
 
@@ -69,6 +72,8 @@ export class Listening {
 
   /** The runtime has started, and the node has accepted it. */
   working(): void {
+    if (this.#awaited) this.#hooks.tellNode(true);
+    this.#awaited = false;
     const stored = this.#stored;
     if (stored?.downSince) this.#store.putJson("listening", { ...stored, downSince: undefined });
   }

@@ -48,6 +48,7 @@ const (
 	NodeNames
 	MeasureCall
 	MeasureReply
+	Excuses
 )
 
 const (

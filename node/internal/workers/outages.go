@@ -1,0 +1,112 @@
+package workers
+
+import (
+	"sync"
+	"time"
+
+	"github.com/hyroute/hyroute/node/internal/lag"
+)
+
+const (
+	// failureTolerance is how long an object's dials or starts may keep failing before its grace periods run.
+	failureTolerance = 5 * time.Second
+	// startLimit is how long an object counts as starting. One of 0.8.0 never says that it has started.
+	startLimit = time.Minute
+)
+
+// outages has the listening objects of a pool that are not both connected and started. It keeps their grace periods
+// from running for as long as their return is in sight. It is safe for concurrent use.
+type outages struct {
+	excuse func(name string) (end func())
+
+	mu       sync.Mutex
+	excused  map[*object]*outage
+	givenUp  map[*object]bool // these get no further excuse until they have worked
+	answered time.Time        // when the worker last accepted a dial
+}
+
+type outage struct {
+	began, firstFailure time.Time
+	endExcuse           func()
+	limit               *time.Timer
+}
+
+func newOutages(excuse func(name string) (end func())) *outages {
+	return &outages{excuse: excuse, excused: map[*object]*outage{}, givenUp: map[*object]bool{}}
+}
+
+// begin records that an object is about to be dialled.
+func (all *outages) begin(o *object) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.excused[o] != nil || all.givenUp[o] {
+		return
+	}
+	current := &outage{began: time.Now(), endExcuse: all.excuse(o.name)}
+	current.limit = time.AfterFunc(lag.MaxExcuse, func() { all.expire(o, current) })
+	all.excused[o] = current
+}
+
+// connected records that an object has accepted a dial, and is now starting.
+func (all *outages) connected(o *object) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.answered = time.Now()
+	if current := all.excused[o]; current != nil {
+		current.limit.Reset(startLimit)
+	}
+}
+
+// failed records the failure of a dial or a start.
+func (all *outages) failed(o *object) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	switch current := all.excused[o]; {
+	case current == nil:
+	case current.firstFailure.IsZero():
+		current.firstFailure = time.Now()
+	case time.Since(current.firstFailure) > failureTolerance:
+		all.giveUp(o)
+	}
+}
+
+// timedOut records a dial without an answer. If the worker has accepted no other meanwhile, the objects that were
+// waiting for their turn would wait in vain.
+func (all *outages) timedOut(dialled time.Time) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.answered.After(dialled) {
+		return
+	}
+	for o, current := range all.excused {
+		if !current.began.After(dialled) {
+			all.giveUp(o)
+		}
+	}
+}
+
+// end records that an object works again, or is no longer dialled.
+func (all *outages) end(o *object) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.giveUp(o)
+	delete(all.givenUp, o)
+}
+
+func (all *outages) expire(o *object, expired *outage) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.excused[o] == expired {
+		all.giveUp(o)
+	}
+}
+
+// giveUp lets an object's grace periods run. mu is held.
+func (all *outages) giveUp(o *object) {
+	if current := all.excused[o]; current != nil {
+		current.limit.Stop()
+		current.endExcuse()
+		delete(all.excused, o)
+		all.givenUp[o] = true
+	}
+}
