@@ -32,7 +32,7 @@ var (
 	errForbidden = errors.New("cannot list")
 )
 
-// An apiClient reads from the HTTP API of a node.
+// An apiClient calls the HTTP API of a node.
 type apiClient struct {
 	bases []string     // the API's URL at each node; the one to try next is first
 	login host.Options // only the token
@@ -58,11 +58,11 @@ func newAPIClient(nodes string, login loginFlags) (*apiClient, error) {
 	return a, nil
 }
 
-// get returns the JSON at a path. While the nodes are busy, it tries again for answerTimeout.
-func (a *apiClient) get(ctx context.Context, path string) ([]byte, error) {
+// do returns the JSON answer to a call. While the nodes are busy, it tries again for answerTimeout.
+func (a *apiClient) do(ctx context.Context, method, path string) ([]byte, error) {
 	deadline := time.Now().Add(answerTimeout)
 	for {
-		body, err := a.getFromAnyNode(ctx, path)
+		body, err := a.askAnyNode(ctx, method, path)
 		if ctx.Err() != nil {
 			return nil, errInterrupted
 		}
@@ -75,10 +75,10 @@ func (a *apiClient) get(ctx context.Context, path string) ([]byte, error) {
 	}
 }
 
-// getFromAnyNode tries each node once. If all fail, it prefers the error of a node that has answered.
-func (a *apiClient) getFromAnyNode(ctx context.Context, path string) (body []byte, failure error) {
+// askAnyNode tries each node once. If all fail, it prefers the error of a node that has answered.
+func (a *apiClient) askAnyNode(ctx context.Context, method, path string) (body []byte, failure error) {
 	for range a.bases {
-		body, err := a.call(ctx, a.bases[0]+path)
+		body, err := a.call(ctx, method, a.bases[0]+path)
 		if err == nil {
 			return body, nil
 		}
@@ -90,8 +90,8 @@ func (a *apiClient) getFromAnyNode(ctx context.Context, path string) (body []byt
 	return nil, failure
 }
 
-func (a *apiClient) call(ctx context.Context, location string) ([]byte, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, location, nil)
+func (a *apiClient) call(ctx context.Context, method, location string) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, method, location, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -124,18 +124,24 @@ func apiRefusal(response *http.Response, body []byte) error {
 	var refusal struct{ Code, Reason, Text string }
 	_ = json.Unmarshal(body, &refusal) // a proxy or the file server may have answered
 	text := terminal.Line(cmp.Or(refusal.Text, response.Status))
+	removes := response.Request.Method == http.MethodDelete
 	switch status := response.StatusCode; {
+	case status == http.StatusNotFound && removes && refusal.Reason == "unsupported":
+		return errors.New("cannot remove: the node must be started with --api")
 	case status == http.StatusNotFound && (refusal.Code == "" || refusal.Reason == "unsupported"):
 		return errNoAPI
 	case status == http.StatusNotFound && refusal.Reason == "bad-request", status == http.StatusMethodNotAllowed:
 		return fmt.Errorf("the node has no route %s: it is too old, or a proxy has changed the path",
 			terminal.Line(response.Request.URL.EscapedPath()))
-	case status == http.StatusForbidden:
+	case status == http.StatusForbidden && !removes:
 		return fmt.Errorf("%w: %s", errForbidden, text)
 	case status == http.StatusUnauthorized:
 		return &host.Error{Code: host.Unauthorized, Err: errors.New(text)}
 	case status == http.StatusTooManyRequests, status == http.StatusServiceUnavailable:
 		return fmt.Errorf("%w: %s", errNodeBusy, text)
+	}
+	if removes {
+		return fmt.Errorf("cannot remove: %s", text)
 	}
 	return fmt.Errorf("cannot list: %s", text)
 }

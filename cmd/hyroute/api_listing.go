@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 
 	"github.com/spf13/cobra"
@@ -26,7 +27,7 @@ type apiListing[Row tableRow] struct {
 	apiFlags
 }
 
-// apiFlags are the flags of a command that reads from the HTTP API.
+// apiFlags are the flags of a command that uses the HTTP API.
 type apiFlags struct {
 	node   string
 	login  loginFlags
@@ -48,13 +49,18 @@ func (a *apiFlags) flags(c *cobra.Command) {
 }
 
 // read decodes the answer at a path into each of the targets.
-func (a *apiFlags) read(c *cobra.Command, path string, targets ...any) (err error) {
+func (a *apiFlags) read(c *cobra.Command, path string, targets ...any) error {
+	return a.call(c, http.MethodGet, path, targets...)
+}
+
+// call is read for any method that can be repeated.
+func (a *apiFlags) call(c *cobra.Command, method, path string, targets ...any) (err error) {
 	if a.client == nil {
 		if a.client, err = newAPIClient(a.node, a.login); err != nil {
 			return err
 		}
 	}
-	body, err := a.client.get(c.Context(), path)
+	body, err := a.client.do(c.Context(), method, path)
 	if err != nil {
 		return err
 	}

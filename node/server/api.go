@@ -53,7 +53,8 @@ func (q *queues) startAPI(runtime host.Options) (err error) {
 	q.api, err = httpapi.New(q.ctx, httpapi.Options{
 		Domain: runtime.Domain, Auth: q.services.Auth, Budget: q.services.Budget,
 		Queues: q.native.service, Rooms: q.native.rooms, Logs: rooms.NewAPILogs(q.logs, q.native.rooms),
-		Logouts: q.logouts, Connections: q.services.clients, NodeURL: "ws://" + pipeHost + "/ws", Dial: dial,
+		Logouts: q.logouts, Connections: q.services.clients, Objects: q.services.objects,
+		NodeURL: "ws://" + pipeHost + "/ws", Dial: dial,
 	})
 	if err != nil {
 		return err

@@ -17,6 +17,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/node/internal/wallclock"
+	"github.com/hyroute/hyroute/node/internal/workers"
 	"github.com/hyroute/hyroute/node/mqtt"
 	"github.com/hyroute/hyroute/node/native"
 	"github.com/hyroute/hyroute/node/stomp"
@@ -47,6 +48,7 @@ type Services struct {
 	windows *feed.Connections
 	logouts *logouts.Table
 	clients *connections.Directory
+	objects *workers.Dialer
 	clock   *wallclock.Clock
 	runs    rooms.RunRecord // nil unless the clock is recorded
 	events  *eventSources   // nil if the node publishes no events

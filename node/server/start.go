@@ -239,6 +239,10 @@ func (s *Server) startNode(ctx context.Context, config node.Config) (err error) 
 	s.services.events = newEventSources(s.settings.Load().Events, s.member)
 	s.followLogouts(ctx)
 	s.services.clients = newDirectory(s)
+	s.services.objects = s.workers
+	if s.member != nil {
+		s.workers.Join(s.member.Mesh())
+	}
 	s.node, err = node.New(config)
 	if err == nil && s.config.clustered() {
 		s.watchLinks(ctx)

@@ -180,7 +180,7 @@ func (s *storage) key(ctx context.Context) (*identity.Key, error) {
 // objectStore returns the place for the names of the Durable Objects that must be dialled after a restart.
 func (s *storage) objectStore() workers.Store {
 	if s.config.clustered() {
-		return workers.NewBucketStore(s.tunnel)
+		return workers.NewBucketStore(s.tunnel, streamNames(s.tunnel))
 	}
 	return workers.NewFileStore(s.folder.Path)
 }

@@ -3,6 +3,8 @@ package workers
 import (
 	"context"
 	"encoding/base64"
+	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,6 +21,7 @@ const (
 // A bucketStore has a key for each name. It purges the keys that it removes, so that they leave no tombstone.
 type bucketStore struct {
 	conn   *natsconn.Conn
+	needed []string // all streams of the node
 	bucket jetstream.KeyValue
 	stream jetstream.Stream // nil until the first use
 
@@ -29,21 +32,40 @@ type bucketStore struct {
 // A bucketVersion changes with each write and each purge.
 type bucketVersion struct{ lastSequence, messages uint64 }
 
-// NewBucketStore returns the Store that the nodes of a cluster share.
-func NewBucketStore(conn *natsconn.Conn) Store {
-	return &bucketStore{conn: conn, names: map[string]bool{}}
+// NewBucketStore returns the Store that the nodes of a cluster share. streams names all that they may need.
+func NewBucketStore(conn *natsconn.Conn, streams []string) Store {
+	return &bucketStore{conn: conn, needed: streams, names: map[string]bool{}}
 }
 
 func (s *bucketStore) open(ctx context.Context) (err error) {
 	if s.stream != nil {
 		return nil
 	}
-	s.bucket, err = s.conn.LargeBucket(ctx, jetstream.KeyValueConfig{Bucket: bucketPurpose}, natsconn.RegistryShare)
+	if err := s.checkStreamLimit(ctx); err != nil {
+		return err
+	}
+	s.bucket, err = s.conn.LargeBucket(ctx, jetstream.KeyValueConfig{Bucket: bucketPurpose}, natsconn.ObjectsShare)
 	if err != nil {
 		return err
 	}
 	s.stream, err = s.conn.JetStream.Stream(ctx, s.conn.BucketStream(bucketPurpose))
 	return err
+}
+
+// checkStreamLimit keeps the bucket, which objects can do without, from taking the place of a stream that is created
+// later, as that of closed logs is.
+func (s *bucketStore) checkStreamLimit(ctx context.Context) error {
+	missing, allowed, err := s.conn.MissingStreams(ctx, s.needed)
+	if err != nil || len(missing) <= allowed {
+		return err
+	}
+	const format = "the NATS account has no room for the streams %s; raise its max_streams by %d"
+	problem := fmt.Errorf(format, strings.Join(missing, ", "), len(missing)-allowed)
+	if slices.Contains(missing, s.conn.BucketStream(bucketPurpose)) {
+		return problem
+	}
+	s.conn.Logger.Warn(problem.Error())
+	return nil
 }
 
 func (s *bucketStore) subject(key string) string { return "$KV." + s.bucket.Bucket() + "." + key }

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
 )
 
 // Node is what a Dialer needs of a node.Node.
@@ -26,6 +27,10 @@ type Dialer struct {
 	logger    *slog.Logger
 	listeners *listeners
 	tasks     sync.WaitGroup
+
+	// These are nil on a single node.
+	mesh  *mesh.Mesh
+	calls *mesh.Calls
 
 	mu      sync.RWMutex
 	closed  bool
@@ -98,6 +103,7 @@ func (d *Dialer) Wake(name string) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	if p := d.pools[d.workers.Find(name)]; p != nil {
+		d.listeners.readmit(name)
 		p.wake(name)
 	}
 }
@@ -116,12 +122,19 @@ func (d *Dialer) Handler(next http.Handler) http.Handler {
 		p := d.pools[worker]
 		node := d.node
 		d.mu.RUnlock()
+		reminder := r.Header.Get(onlyListenerHeader) == "true"
+		removed := d.listeners.isRemoved(c.name)
 		switch {
 		case worker == nil:
 			http.Error(w, "the name matches nothing in the node's workers section", http.StatusNotFound)
 		case !c.verify(purposeWake, worker.Secret, signature):
 			http.Error(w, "the secret differs from the node's, or a clock is over 5 minutes off", http.StatusForbidden)
-		case r.Header.Get(onlyListenerHeader) == "true":
+		case removed && (reminder || d.listeners.isBarred(c.name)):
+			http.Error(w, "an operator has removed this object; a message to its name starts it anew", http.StatusGone)
+		case removed: // it may have something to send, but node.Wake would give it a place again
+			p.wake(c.name)
+			w.WriteHeader(http.StatusAccepted)
+		case reminder:
 			p.remind(c.name)
 			w.WriteHeader(http.StatusAccepted)
 		default:

@@ -34,8 +34,10 @@ func (s *fileStore) Load(context.Context) (map[string]bool, error) {
 		return nil, err
 	}
 	s.names = map[string]bool{}
-	for name := range strings.FieldsSeq(string(text)) {
-		s.names[name] = true
+	for line := range strings.Lines(string(text)) {
+		if name := strings.TrimRight(line, "\r\n"); name != "" {
+			s.names[name] = true
+		}
 	}
 	return s.names, nil
 }

@@ -5,9 +5,10 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 )
 
-// A Store keeps the names of the listening objects through a restart. One goroutine calls it.
+// A Store keeps the names of the listening objects through a restart. Its calls do not overlap.
 type Store interface {
 	// Load returns the names, including those that other nodes have stored. The caller does not change the map.
 	Load(ctx context.Context) (map[string]bool, error)
@@ -16,27 +17,37 @@ type Store interface {
 }
 
 // listeners has the names of the objects that must stay connected although nobody sends to their addresses: they
-// subscribe, consume or are in a room. It is safe for concurrent use.
+// subscribe, consume or are in a room. It also has those of removed objects (see removedPrefix). It is safe for
+// concurrent use.
 type listeners struct {
 	store   Store // nil on a node without storage
 	changed signal
+	storing sync.Mutex // held during each use of the store; taken before mu
 
 	mu      sync.Mutex
 	names   map[string]bool
 	unsaved map[string]bool
-	failing bool // the last use of the store has failed
+	barred  map[string]time.Time // the objects that were removed within removalTime
+	failing bool                 // the last use of the store has failed
 }
 
 func newListeners(store Store) *listeners {
-	return &listeners{store: store, changed: make(signal, 1), names: map[string]bool{}, unsaved: map[string]bool{}}
+	return &listeners{
+		store: store, changed: make(signal, 1),
+		names: map[string]bool{}, unsaved: map[string]bool{}, barred: map[string]time.Time{},
+	}
 }
 
 func (l *listeners) set(name string, listening bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.names[name] == listening {
-		return
+	if l.names[name] != listening {
+		l.change(name, listening)
 	}
+}
+
+// change sets an entry, and has it stored. mu is held.
+func (l *listeners) change(name string, listening bool) {
 	apply(l.names, map[string]bool{name: listening})
 	if l.store != nil {
 		l.unsaved[name] = listening
@@ -68,6 +79,8 @@ func (l *listeners) sync(ctx context.Context) error {
 	if l.store == nil {
 		return nil
 	}
+	l.storing.Lock()
+	defer l.storing.Unlock()
 	err := l.save(ctx)
 	stored, loadErr := l.store.Load(ctx)
 	l.mu.Lock()
@@ -81,6 +94,7 @@ func (l *listeners) sync(ctx context.Context) error {
 	return err
 }
 
+// save stores the changes. storing is held.
 func (l *listeners) save(ctx context.Context) error {
 	l.mu.Lock()
 	changes := maps.Clone(l.unsaved)

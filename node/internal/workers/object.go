@@ -24,7 +24,8 @@ type object struct {
 	activity  activity
 	wanted    activity // the last wake
 	woken     signal
-	listening atomic.Bool // changed under pool.mu
+	listening atomic.Bool // it has one of the listeners' places; changed under pool.mu
+	listens   bool        // it has said so, and may lack a place; guarded by pool.mu
 }
 
 // maintain connects the object, and reconnects it with exponential backoff for as long as it is needed.
@@ -55,7 +56,8 @@ func (o *object) maintain(ctx context.Context) {
 
 // reviewOutage excuses an object that is not connected, if it listens.
 func (o *object) reviewOutage() {
-	if o.listening.Load() || o.pool.listeners.has(o.name) {
+	listed := o.pool.listeners.has(o.name) && !o.pool.listeners.isRemoved(o.name)
+	if o.listening.Load() || listed {
 		o.pool.outages.begin(o)
 	}
 }

@@ -51,6 +51,9 @@ func newPool(w destinations.Worker, domain string, node Node, listeners *listene
 func (p *pool) wake(name string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.closed {
+		return
+	}
 	if o := p.objects[name]; o != nil {
 		o.wanted.touch()
 		o.woken.raise()
@@ -91,7 +94,7 @@ func (p *pool) redial(name string) {
 	case p.listening >= p.limit():
 		p.warn(name, errTooManyListeners)
 	default:
-		o = &object{name: name}
+		o = &object{name: name, listens: true}
 		p.count(o, true)
 		p.start(o)
 	}
@@ -120,8 +123,16 @@ func (p *pool) has(name string) bool {
 func (p *pool) setListening(o *object, listening bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	switch {
+	o.listens = listening
+	p.place(o)
+}
+
+// place gives an object one of the listeners' places, or takes it back. mu is held.
+func (p *pool) place(o *object) {
+	switch listening := o.listens; {
 	case p.objects[o.name] != o:
+	case listening && p.listeners.isRemoved(o.name):
+		p.count(o, false)
 	case listening && !o.listening.Load() && p.listening >= p.limit(): // its alarm asks again once it is disconnected
 		p.warn(o.name, errTooManyListeners)
 	default:
@@ -144,10 +155,18 @@ func (p *pool) count(o *object, listening bool) {
 func (p *pool) relist() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for name, o := range p.objects {
-		if o.listening.Load() {
-			p.listeners.set(name, true)
+	for _, o := range p.objects {
+		if o.listens && (o.listening.Load() || p.listening < p.limit()) {
+			p.place(o)
 		}
+	}
+}
+
+func (p *pool) disconnect(name string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if o := p.objects[name]; o != nil {
+		p.drop(o)
 	}
 }
 
@@ -200,7 +219,7 @@ func (p *pool) retain(keep func(name string) bool) {
 	}
 }
 
-// close disconnects all objects and waits for their goroutines. wake must not be called afterwards.
+// close disconnects all objects and waits for their goroutines.
 func (p *pool) close() {
 	p.mu.Lock()
 	p.closed = true

@@ -3,6 +3,7 @@ package workers
 import (
 	"cmp"
 	"context"
+	"strings"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -48,10 +49,13 @@ func (d *Dialer) followStore(ctx context.Context) {
 	}
 	last, cancel := context.WithTimeout(context.Background(), lastSaveTime)
 	defer cancel()
+	d.listeners.storing.Lock()
+	defer d.listeners.storing.Unlock()
 	d.listeners.save(last) // an object that this misses asks for a dial when its socket ends
 }
 
-// relist restores the names of connected listeners, which a late write of their previous node may have removed.
+// relist restores the names of connected listeners, which a late write of their previous node may have removed. It also
+// gives free places to those that have none.
 func (d *Dialer) relist() {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -63,13 +67,14 @@ func (d *Dialer) relist() {
 // redial connects the listening objects that are this node's to dial, and that no node has. It returns the names that
 // match no configured worker.
 func (d *Dialer) redial() (unserved []string) {
-	for _, name := range d.listeners.list() {
+	for _, entry := range d.listeners.list() {
+		name := strings.TrimPrefix(entry, removedPrefix)
 		d.mu.RLock()
 		p := d.pools[d.workers.Find(name)]
 		d.mu.RUnlock()
 		if p == nil {
-			unserved = append(unserved, name)
-		} else if !p.has(name) && p.node.Dials(name) {
+			unserved = append(unserved, entry)
+		} else if !p.has(name) && !d.listeners.isRemoved(name) && p.node.Dials(name) {
 			p.redial(name)
 		}
 	}

@@ -49,6 +49,8 @@ const (
 	MeasureCall
 	MeasureReply
 	Excuses
+	ObjectCall
+	ObjectReply
 )
 
 const (

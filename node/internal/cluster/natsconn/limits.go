@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -24,6 +25,7 @@ type Share float64
 // The shares of the streams that grow.
 const (
 	RegistryShare Share = 1. / 8
+	ObjectsShare  Share = 1. / 64
 	JournalShare  Share = 3. / 4
 	BlobShare     Share = 3. / 4
 )
@@ -64,6 +66,31 @@ func (s Storage) maxBytes(share Share) int64 {
 		return min(size, s.StreamLimit)
 	}
 	return size
+}
+
+// MissingStreams returns those of some streams that do not exist, and how many more the account's max_streams allows.
+// Without such a limit, it looks for none.
+func (c *Conn) MissingStreams(ctx context.Context, names []string) (missing []string, allowed int, err error) {
+	info, err := c.JetStream.AccountInfo(ctx)
+	if err != nil {
+		return nil, 0, err
+	}
+	tier, tiered := info.Tiers[fmt.Sprint("R", max(c.Replicas, 1))]
+	if !tiered {
+		tier = info.Tier
+	}
+	if tier.Limits.MaxStreams <= 0 {
+		return nil, math.MaxInt, nil
+	}
+	for _, name := range names {
+		_, err := c.JetStream.Stream(ctx, name)
+		if errors.Is(err, jetstream.ErrStreamNotFound) {
+			missing = append(missing, name)
+		} else if err != nil {
+			return nil, 0, err
+		}
+	}
+	return missing, max(tier.Limits.MaxStreams-tier.Streams, 0), nil
 }
 
 // CreateStream creates a stream, with max_bytes only if the account requires that.

@@ -62,6 +62,8 @@ var routes = []route{
 	{http.MethodGet, "dead-letters/{name}", paged, 0, false, (*Service).listDeadLetters},
 	{http.MethodGet, "usage", byUser, 0, false, (*Service).listUsage},
 	{http.MethodGet, "connections", byUser, 0, false, (*Service).listConnections},
+	{http.MethodGet, "objects", []string{"user", "contains", "after", "limit"}, 0, false, (*Service).listObjects},
+	{http.MethodDelete, "objects/{object}", nil, 0, false, (*Service).removeObject},
 	{http.MethodGet, "users", paged, 0, false, (*Service).listUsers},
 	{http.MethodPost, "users/{user}/send", waiting, maxMessage, false, await((*Service).sendToUser)},
 	{http.MethodPost, logoutPattern, nil, 0, false, (*Service).logOut},

@@ -12,6 +12,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/logouts"
 	"github.com/hyroute/hyroute/node/internal/paging"
 	"github.com/hyroute/hyroute/node/internal/rooms"
+	"github.com/hyroute/hyroute/node/internal/workers"
 	"github.com/hyroute/hyroute/node/native"
 	"github.com/hyroute/hyroute/stubs"
 )
@@ -33,6 +34,8 @@ type Options struct {
 	Logouts *logouts.Store
 	// Connections lists the clients of all nodes.
 	Connections *connections.Directory
+	// Objects knows the listening Durable Objects of all nodes.
+	Objects *workers.Dialer
 	// NodeURL and Dial connect a runtime to this node.
 	NodeURL string
 	Dial    stubs.DialFunc
