@@ -1,15 +1,20 @@
 import type { Client } from "../api/client.ts";
 import { isPublishAddress, nameOf } from "../base/address.ts";
+import { messageOf } from "../base/errors.ts";
 import type { SqlStore } from "./sql-store.ts";
 
 const firstCheck = 2000;
 const longestCheck = 15 * 60_000;
 // Each pause is a part of the outage so far.
 const checksPerOutage = 4;
+// The node gives up after the same time.
+const longestOutage = 7 * 24 * 60 * 60_000;
+// How a failed request for a dial quotes the answer of a node at which an operator has removed the object.
+const removedStatus = ": 410 ";
 
 /** The record `listening`. It exists while the object is listening. */
 interface Stored {
-  /** When the object next asks the node for a dial. */
+  /** When the object next asks the node for a dial. Absent if it need not, or has given up. */
   checkAt?: number | undefined;
   /** When its socket last ended. */
   lostAt?: number | undefined;
@@ -75,13 +80,26 @@ export class Listening {
     if (this.#awaited) this.#hooks.tellNode(true);
     this.#awaited = false;
     const stored = this.#stored;
-    if (stored?.downSince) this.#store.putJson("listening", { ...stored, downSince: undefined });
+    if (!stored?.downSince) return;
+    if (stored.checkAt) this.#change({ downSince: undefined });
+    else this.#schedule({ lostAt: stored.lostAt }); // it may have given up
   }
 
   /** Asks also while the socket is open, because a node can vanish without closing it. */
   async check(): Promise<void> {
     this.#schedule(this.#stored);
-    await this.#hooks.requestDial().catch(() => undefined); // the next check tries again
+    const connected = this.#hooks.connected();
+    try {
+      await this.#hooks.requestDial();
+      if (connected && this.#stored?.downSince) this.#change({ downSince: undefined });
+    } catch (error) {
+      if (messageOf(error).includes(removedStatus)) this.#change({ checkAt: undefined });
+      else if (!this.#stored?.downSince) this.#change({ downSince: Date.now() }); // the next check tries again
+    }
+  }
+
+  #change(fields: Stored): void {
+    if (this.active) this.#store.putJson("listening", { ...this.#stored, ...fields });
   }
 
   get #stored(): Stored | undefined {
@@ -90,13 +108,14 @@ export class Listening {
 
   #schedule({ lostAt, downSince }: Stored = {}): void {
     if (!this.#hooks.connected()) downSince ??= Date.now();
-    const delay = this.#delay(Date.now() - (downSince ?? 0));
+    const delay = this.#delay(downSince ? Date.now() - downSince : 0);
     const checkAt = delay && Math.ceil(Date.now() + delay);
     this.#store.putJson("listening", { checkAt, lostAt, downSince } satisfies Stored);
     if (checkAt) this.#hooks.rescheduled();
   }
 
   #delay(outage: number): number | undefined {
+    if (outage > longestOutage) return undefined;
     if (this.#hooks.connected()) return this.#hooks.durable() ? undefined : longestCheck;
     return Math.min(Math.max(firstCheck, outage / checksPerOutage), longestCheck);
   }
