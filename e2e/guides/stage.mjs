@@ -81,8 +81,13 @@ export class Stage {
   /** Starts a program in the project. @param {string[]} command @param {Record<string, string>} env */
   start(command, env = {}) {
     const program = new Program(command, this.#options(env));
-    this.#programs.push(program);
+    this.adopt(program);
     return program.start();
+  }
+
+  /** Ends a program before the project is deleted. @param {Program} program */
+  adopt(program) {
+    this.#programs.push(program);
   }
 
   /** Starts a router to the node. @param {{ delay: number, rate?: number }} shape Of each direction. */

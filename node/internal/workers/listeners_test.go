@@ -3,6 +3,7 @@ package workers
 import (
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -10,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/coder/websocket"
+
+	"github.com/hyroute/hyroute/internal/testbed"
 )
 
 func TestAFailedWriteIsRepeated(t *testing.T) {
@@ -104,5 +107,14 @@ func TestACutOffNodeLeavesItsListenersAlone(t *testing.T) {
 	p.tasks.Wait()
 	if len(l.list()) != 1 || p.listening != 0 {
 		t.Errorf("%v are listed, and %d counted", l.list(), p.listening)
+	}
+}
+
+func TestAStoredNameMayHaveWhiteSpace(t *testing.T) {
+	folder := t.TempDir()
+	names := map[string]bool{"chat-東京\u3000本社": true, "chat-a\u00a0b": true, "chat-1": true}
+	testbed.Check(t, NewFileStore(folder).Change(t.Context(), names))
+	if loaded, err := NewFileStore(folder).Load(t.Context()); err != nil || !maps.Equal(loaded, names) {
+		t.Errorf("got %v and %v", loaded, err)
 	}
 }

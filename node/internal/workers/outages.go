@@ -27,6 +27,7 @@ type outages struct {
 
 type outage struct {
 	began, firstFailure time.Time
+	starting            bool // it has accepted its latest dial
 	endExcuse           func()
 	limit               *time.Timer
 }
@@ -53,6 +54,7 @@ func (all *outages) connected(o *object) {
 	defer all.mu.Unlock()
 	all.answered = time.Now()
 	if current := all.excused[o]; current != nil {
+		current.starting = true
 		current.limit.Reset(startLimit)
 	}
 }
@@ -61,11 +63,14 @@ func (all *outages) connected(o *object) {
 func (all *outages) failed(o *object) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	switch current := all.excused[o]; {
-	case current == nil:
-	case current.firstFailure.IsZero():
+	current := all.excused[o]
+	if current == nil {
+		return
+	}
+	current.starting = false
+	if current.firstFailure.IsZero() {
 		current.firstFailure = time.Now()
-	case time.Since(current.firstFailure) > failureTolerance:
+	} else if time.Since(current.firstFailure) > failureTolerance {
 		all.giveUp(o)
 	}
 }
@@ -79,7 +84,7 @@ func (all *outages) timedOut(dialled time.Time) {
 		return
 	}
 	for o, current := range all.excused {
-		if !current.began.After(dialled) {
+		if !current.starting && !current.began.After(dialled) {
 			all.giveUp(o)
 		}
 	}

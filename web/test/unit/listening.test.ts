@@ -37,7 +37,7 @@ function listen(t: TestContext, connected: boolean, failure: string | undefined)
 }
 
 for (const connected of [false, true]) {
-  test(`an object gives up on its node after a week, ${connected ? "although its socket is open" : "offline"}`, async (t) => {
+  test(`an object ${connected ? "with" : "without"} a socket gives up on its node after a week`, async (t) => {
     const { node, listening, daysOfChecks } = listen(t, connected, "connection refused");
     assert.equal(await daysOfChecks(), 7);
     node.connected = true;

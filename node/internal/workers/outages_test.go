@@ -1,0 +1,164 @@
+package workers
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/coder/websocket"
+
+	"github.com/hyroute/hyroute/internal/memnet"
+	"github.com/hyroute/hyroute/internal/sleep"
+	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/node/destinations"
+)
+
+// An excusingNode greets each object, and records when the excuses end.
+type excusingNode struct {
+	onlyNode
+	mu     sync.Mutex
+	active int
+	ended  map[string][]time.Time
+}
+
+func (n *excusingNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if conn, err := websocket.Accept(w, r, nil); err == nil {
+		go conn.Write(conn.CloseRead(context.Background()), websocket.MessageText, []byte("{}"))
+	}
+}
+
+func (n *excusingNode) Excuse(name, _ string) (end func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.active++
+	return func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.active--
+		n.ended[name] = append(n.ended[name], time.Now())
+	}
+}
+
+// dialMany has a pool dial listening objects of a worker in memory, and waits for ten minutes.
+func dialMany(t *testing.T, count int, handler http.HandlerFunc) (n *excusingNode, start time.Time) {
+	network := new(memnet.Network)
+	listener, err := network.Listen("127.0.0.1:0")
+	testbed.Check(t, err)
+	worker := &http.Server{Handler: handler}
+	go worker.Serve(listener)
+	noRedirects.Transport = network.Client().Transport
+	n = &excusingNode{ended: map[string][]time.Time{}}
+	config := destinations.Worker{URL: "http://" + listener.Addr().String(), Secret: secret}
+	p := newPool(config, "localhost", n, newListeners(nil), slog.New(slog.DiscardHandler))
+	t.Cleanup(func() {
+		p.close()
+		worker.Close()
+		noRedirects.CloseIdleConnections()
+		noRedirects.Transport = nil
+	})
+	start = time.Now()
+	for i := range count {
+		p.redial(fmt.Sprint("chat-", i))
+	}
+	time.Sleep(10 * time.Minute)
+	synctest.Wait()
+	return n, start
+}
+
+// listenerThat answers a dial after a delay, and passes on the socket.
+func listenerThat(delay time.Duration, serve func(name string, conn *websocket.Conn)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		time.Sleep(delay)
+		c, _ := parseCredential(r.Header.Get("Authorization"))
+		w.Header().Set(proofHeader, c.sign(purposeAccept, secret))
+		w.Header().Set(listeningHeader, "true")
+		if conn, err := websocket.Accept(w, r, nil); err == nil {
+			defer conn.CloseNow()
+			serve(c.name, conn)
+		}
+	}
+}
+
+func readToEnd(conn *websocket.Conn) {
+	for err := error(nil); err == nil; {
+		_, _, err = conn.Read(context.Background())
+	}
+}
+
+func sayStarted(conn *websocket.Conn) {
+	conn.Write(context.Background(), websocket.MessageText, []byte(saysListening))
+}
+
+func TestAnObjectIsExcusedUntilItHasStarted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const count = 100
+		var started sync.Map
+		n, _ := dialMany(t, count, listenerThat(8*time.Second, func(name string, conn *websocket.Conn) {
+			time.AfterFunc(40*time.Second, func() {
+				started.Store(name, time.Now())
+				sayStarted(conn)
+			})
+			readToEnd(conn)
+		}))
+		for name, ends := range n.ended {
+			if at, _ := started.Load(name); len(ends) != 1 || at != ends[0] {
+				t.Errorf("%s started at %v, and its excuses ended at %v", name, at, ends)
+			}
+		}
+		if len(n.ended) != count {
+			t.Errorf("%d excuses have ended", len(n.ended))
+		}
+	})
+}
+
+func TestAnObjectThatDoesNotReturnLosesItsExcuse(t *testing.T) {
+	closeAtOnce := func(_ string, conn *websocket.Conn) { conn.Close(closeByObject, "") }
+	for name, c := range map[string]struct {
+		handler http.HandlerFunc
+		within  time.Duration
+	}{
+		"refused":       {http.NotFound, 15 * time.Second},
+		"silent worker": {func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, dialTimeout},
+		"failing start": {listenerThat(0, closeAtOnce), 15 * time.Second},
+		"crashing":      {listenerThat(0, func(string, *websocket.Conn) {}), 15 * time.Second},
+		"endless start": {listenerThat(0, func(_ string, conn *websocket.Conn) { readToEnd(conn) }), startLimit},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				const count = 40
+				n, start := dialMany(t, count, c.handler)
+				for name, ends := range n.ended {
+					if len(ends) != 1 || ends[0].Sub(start) > c.within || ends[0].Sub(start) < failureTolerance {
+						t.Errorf("the excuses of %s ended at %v", name, ends)
+					}
+				}
+				if len(n.ended) != count || n.active != 0 {
+					t.Errorf("%d excuses have ended, and %d go on", len(n.ended), n.active)
+				}
+			})
+		})
+	}
+}
+
+func TestObjectsThatShareAThreadAreNotTakenForDead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const count = 100
+		const wakeTime = 200 * time.Millisecond
+		var dials atomic.Int32
+		dialMany(t, count, listenerThat(0, func(_ string, conn *websocket.Conn) {
+			dials.Add(1)
+			sleep.For(t.Context(), pingInterval+count*wakeTime) // nothing is read, so no ping is answered
+			sayStarted(conn)
+			readToEnd(conn)
+		}))
+		if dials.Load() != count {
+			t.Errorf("%d dials for %d objects", dials.Load(), count)
+		}
+	})
+}
