@@ -236,12 +236,14 @@ func (f *memberFeed) Post(p *feed.Packet, more bool) {
 	data := p.AppendTo(roomwire.StartFeed(m.room.partition.epoch, p.Index))
 	p.Records = nil
 	timeout := feedTimeout
-	if m.sleeps { // it may have to wait for a dial, or for its turn to wake
+	// Such a member may have to wait for a dial, or for its turn to wake. Its deadline is fixed, because the runtime
+	// ends a sliding one a minute after a disconnect.
+	if m.sleeps {
 		timeout += lag.MaxExcuse
 	}
 	draft := host.Draft{To: m.id, Deadline: timeout, AnswerWithin: timeout}
 	draft.Value = delivery.Options{
-		Value: data, Lazy: p.Lazy, Sliding: true, More: more, From: feeder.from, To: m.endpoint, Done: p.Finish,
+		Value: data, Lazy: p.Lazy, Sliding: !m.sleeps, More: more, From: feeder.from, To: m.endpoint, Done: p.Finish,
 	}
 	if p.Path == feed.OverBulkLane {
 		draft.Lane = bulkFeedLane

@@ -10,7 +10,8 @@ import (
 const (
 	// failureTolerance is how long an object's dials or starts may keep failing before its grace periods run.
 	failureTolerance = 5 * time.Second
-	// startLimit is how long an object counts as starting. One of 0.8.0 never says that it has started.
+	// startLimit is how long an object counts as starting, from its dial or from the last start that it may have waited
+	// behind. One of 0.8.0 never says that it has started.
 	startLimit = time.Minute
 )
 
@@ -23,11 +24,13 @@ type outages struct {
 	excused  map[*object]*outage
 	givenUp  map[*object]bool // these get no further excuse until they have worked
 	answered time.Time        // when the worker last accepted a dial
+	// lastStart is the latest outage that has ended with a start.
+	lastStart struct{ began, ended time.Time }
 }
 
 type outage struct {
 	began, firstFailure time.Time
-	starting            bool // it has accepted its latest dial
+	connected           time.Time // zero unless it has accepted its latest dial
 	endExcuse           func()
 	limit               *time.Timer
 }
@@ -54,7 +57,7 @@ func (all *outages) connected(o *object) {
 	defer all.mu.Unlock()
 	all.answered = time.Now()
 	if current := all.excused[o]; current != nil {
-		current.starting = true
+		current.connected = time.Now()
 		current.limit.Reset(startLimit)
 	}
 }
@@ -67,7 +70,7 @@ func (all *outages) failed(o *object) {
 	if current == nil {
 		return
 	}
-	current.starting = false
+	current.connected = time.Time{}
 	if current.firstFailure.IsZero() {
 		current.firstFailure = time.Now()
 	} else if time.Since(current.firstFailure) > failureTolerance {
@@ -84,10 +87,21 @@ func (all *outages) timedOut(dialled time.Time) {
 		return
 	}
 	for o, current := range all.excused {
-		if !current.starting && !current.began.After(dialled) {
+		if current.connected.IsZero() && !current.began.After(dialled) {
 			all.giveUp(o)
 		}
 	}
+}
+
+// started records that an object has finished its start.
+func (all *outages) started(o *object) {
+	all.mu.Lock()
+	if current := all.excused[o]; current != nil {
+		all.lastStart.began = current.began
+		all.lastStart.ended = time.Now()
+	}
+	all.mu.Unlock()
+	all.end(o)
 }
 
 // end records that an object works again, or is no longer dialled.
@@ -101,7 +115,13 @@ func (all *outages) end(o *object) {
 func (all *outages) expire(o *object, expired *outage) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if all.excused[o] == expired {
+	if all.excused[o] != expired {
+		return
+	}
+	left := min(startLimit-time.Since(all.lastStart.ended), lag.MaxExcuse-time.Since(expired.began))
+	if left > 0 && !all.lastStart.began.After(expired.connected) {
+		expired.limit.Reset(left)
+	} else {
 		all.giveUp(o)
 	}
 }

@@ -99,8 +99,9 @@ func TestAnObjectIsExcusedUntilItHasStarted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const count = 100
 		var started sync.Map
+		var queued atomic.Int64 // the starts take turns, and the last ones wait for longer than startLimit
 		n, _ := dialMany(t, count, listenerThat(8*time.Second, func(name string, conn *websocket.Conn) {
-			time.AfterFunc(40*time.Second, func() {
+			time.AfterFunc(40*time.Second+time.Duration(queued.Add(1))*time.Second, func() {
 				started.Store(name, time.Now())
 				sayStarted(conn)
 			})

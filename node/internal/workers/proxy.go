@@ -98,7 +98,7 @@ func (p *proxy) forwardToNode() error {
 		p.mark.set(false)
 		if kind == websocket.MessageText && (string(data) == saysListening || string(data) == saysNotListening) {
 			p.object.pool.setListening(p.object, string(data) == saysListening)
-			p.object.pool.outages.end(p.object)
+			p.object.pool.outages.started(p.object)
 			continue
 		}
 		p.spoke.raise()

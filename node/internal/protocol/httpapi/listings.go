@@ -20,8 +20,8 @@ func admitListing(c *call) *response {
 }
 
 // whyNoUsers explains why the caller has a permission for no user at all. It is empty if there can be one.
-func (s *Service) whyNoUsers(c *call, use destinations.Use) string {
-	syntax := s.options.Queues.Resolver.Syntax()
+func whyNoUsers(resolver *destinations.Resolver, c *call, use destinations.Use) string {
+	syntax := resolver.Syntax()
 	user := c.caller.login.User()
 	all := destinations.AllUsers(syntax)
 	if user.AllowsAny(use, all, syntax) {
@@ -40,16 +40,15 @@ func (s *Service) visibleUsers(c *call) (visible func(user string) bool, refusal
 	}
 	login := c.caller.login
 	allUsers := destinations.AllUsers(s.options.Queues.Resolver.Syntax())
-	if why := s.whyNoUsers(c, destinations.Manage); why != "" {
+	if why := whyNoUsers(s.options.Queues.Resolver, c, destinations.Manage); why != "" {
 		login.ReportRefusal(allUsers.Name, string(destinations.Manage))
 		return nil, failure(403, "refused", "forbidden", "%s", why)
 	}
-	return func(user string) bool { return s.manages(login.User(), user) }, nil
+	return func(user string) bool { return manages(s.options.Queues.Resolver, login.User(), user) }, nil
 }
 
 // manages reports whether a viewer may see a user's details. Anonymous clients need the permission for all users.
-func (s *Service) manages(viewer *destinations.User, user string) bool {
-	resolver := s.options.Queues.Resolver
+func manages(resolver *destinations.Resolver, viewer *destinations.User, user string) bool {
 	if resolver.Allows(viewer, destinations.Manage, destinations.AllUsers(resolver.Syntax())) {
 		return true
 	}

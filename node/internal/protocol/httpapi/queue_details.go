@@ -75,7 +75,7 @@ func (q queueInspector) describeHolders(c *call, reports []broker.ConsumerReport
 			Internal: id == "" && !r.Suspended, Offline: r.Suspended,
 			Held: r.Held, HeldBytes: r.HeldBytes, OldestMs: r.Oldest.Milliseconds(),
 		}
-		if id != "" && q.service.manages(c.caller.login.User(), user) {
+		if id != "" && manages(q.service.options.Queues.Resolver, c.caller.login.User(), user) {
 			h.Connection = id
 			h.User = user
 			visible[id] = append(visible[id], h)

@@ -81,7 +81,7 @@ func (s *Service) listUsers(c *call) *response {
 		return nil, nil
 	})
 	body := userListing.body(page)
-	return jsonResponse(withWarning(body, s.whyNoUsers(c, destinations.Browse)))
+	return jsonResponse(withWarning(body, whyNoUsers(s.options.Queues.Resolver, c, destinations.Browse)))
 }
 
 func (s *Service) sendToUser(c *call) pending {
