@@ -28,11 +28,12 @@ describe("a removed object", { concurrency: true }, () => {
     const config = (url) => `${defaultConfig(url)}    maxObjects: 1\n`;
     const site = await deploy(listener, { durable: true, nodeFlags: ["--api"], config });
     t.after(site.stop);
-    const mistyped = await Partner.start(site, "object-mistyped");
-    await awaitOnly(site.url, "object-mistyped");
+    const mistyped = await Partner.start(site, "object-direct", { directLimit: 16 });
+    await awaitOnly(site.url, mistyped.name);
     const real = await Partner.start(site, "object-real");
 
-    assert.equal(await objects(site.url, "remove", "object-mistyped"), "Removed object-mistyped\n");
+    assert.equal(await objects(site.url, "remove", mistyped.name), `Removed ${mistyped.name}\n`);
+    await mistyped.send("room"); // not a message to its name
     await poll(() => mistyped.leaves > 0); // by then its alarm has asked for a dial
     await awaitOnly(site.url, "object-real");
     await site.node.stop();

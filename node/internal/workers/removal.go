@@ -20,6 +20,8 @@ const (
 	// within its grace periods.
 	removalTime = time.Minute
 	peerTimeout = 5 * time.Second
+	// spreadTime is how long a removal may take to reach the Store and, from there, another node.
+	spreadTime = peerTimeout + 2*syncInterval
 )
 
 // The steps of a removal. Each is the first byte of a call to another node, and the object's name follows.
@@ -120,7 +122,7 @@ func (d *Dialer) perform(step byte, name string) {
 	}
 }
 
-// bar makes a name count as removed for removalTime, whatever the Store says so far.
+// bar records that an object is being removed now.
 func (l *listeners) bar(name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -141,7 +143,13 @@ func (l *listeners) isBarred(name string) bool {
 	return !l.barred[name].IsZero()
 }
 
-func (l *listeners) isRemoved(name string) bool { return l.isBarred(name) || l.has(removedPrefix+name) }
+// isRemoved follows the Store, from which another node may delete a removal, unless that is too recent to be there.
+func (l *listeners) isRemoved(name string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	since, barred := l.barred[name]
+	return barred && time.Since(since) < spreadTime || l.names[removedPrefix+name]
+}
 
 // readmit undoes a removal. It writes to the Store even if this node has not read of the removal yet.
 func (l *listeners) readmit(name string) {
