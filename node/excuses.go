@@ -14,6 +14,8 @@ func (n *Node) Excuse(name, user string) (end func()) {
 	clients := []lag.Client{lag.Unknown}
 	if owner := n.wakeups.owner(name); !owner.IsZero() {
 		clients = append(clients, lag.Runtime(owner))
+	} else {
+		clients = append(clients, lag.Unregistered)
 	}
 	if user != "" {
 		clients = append(clients, lag.User(user))

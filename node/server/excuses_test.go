@@ -111,7 +111,7 @@ func TestARoomWaitsForAnExcusedMemberAfterARestart(t *testing.T) {
 		second := startNode()
 		endExcuse := second.node.Excuse("object", "")
 		router.PointAt(second.URL())
-		time.Sleep(40 * time.Second)
+		time.Sleep(3 * time.Minute)
 		if !room.Connected() || len(room.Others()) != 1 {
 			t.Errorf("connected: %t; others: %v", room.Connected(), room.Others())
 		}

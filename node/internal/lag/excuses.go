@@ -17,8 +17,11 @@ const (
 // A Client names whom a grace period waits for. Its values are part of the protocol between nodes.
 type Client string
 
-// Unknown stands for a client from before a restart, which may be any excused one.
-const Unknown Client = "?"
+// These stand for a client from before a restart, of which a service knows nothing.
+const (
+	Unknown      Client = "?" // any excused client
+	Unregistered Client = "-" // any that has not registered its name since then
+)
 
 // Runtime returns the Client for a runtime.
 func Runtime(url address.Address) Client { return Client("r" + url.String()) }

@@ -51,8 +51,8 @@ func (s *Service) graceStart(since time.Time) time.Time {
 	return start
 }
 
-// lagOf is graceStart for a client that a node may still be connecting.
-func (s *Service) lagOf(client lag.Client) lag.Source {
+// lagOf is Service.graceStart for a client that a node may still be connecting.
+func lagOf(s *Service, client lag.Client) lag.Source {
 	own := func(since time.Time) time.Duration { return s.graceStart(since).Sub(since) }
 	return s.options.Excuses.Extend(own, client)
 }

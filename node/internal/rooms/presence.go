@@ -72,7 +72,7 @@ func (m *member) synced(socketMode string) {
 
 // beginAbsence starts the grace period. A sync or the acknowledgement of a later packet ends it. A reconnection does
 // not, because the runtime may be a reloaded page, which is in no room. The period counts from the new socket's last
-// progress, because both may be waiting behind a backlog, and never from before Service.lagOf allows.
+// progress, because both may be waiting behind a backlog, and never from before lagOf allows.
 func (m *member) beginAbsence() {
 	s := m.room.service
 	var moved time.Time
@@ -85,7 +85,7 @@ func (m *member) beginAbsence() {
 		return later(start, moved), m.graceLength() // the new socket may be on a longer link
 	}
 	after := func(delay time.Duration, f func()) func() bool { return s.after(delay, f).Stop }
-	grace := lag.Grace{Since: time.Now(), Length: m.graceLength(), Lag: s.lagOf(lag.Runtime(m.runtime)), Link: link}
+	grace := lag.Grace{Since: time.Now(), Length: m.graceLength(), Lag: lagOf(s, lag.Runtime(m.runtime)), Link: link}
 	m.absence = grace.Await(after, func() { s.evict(m, roomwire.ReasonLost) })
 }
 

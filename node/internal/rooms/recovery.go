@@ -171,15 +171,20 @@ func (c *recovery) replay(m *member) {
 // deadline returns when the recovery ends. Missing members may be waiting behind those of other rooms, for the
 // service itself, or for the node to dial them.
 func (c *recovery) deadline() time.Time {
-	if c.witnesses.agree() || time.Since(c.started) >= maxExtension {
+	r := c.room
+	extended := time.Since(c.started) >= maxExtension
+	if c.witnesses.agree() || extended && c.witnesses.allReturned() {
 		return c.end
 	}
-	r := c.room
+	if extended {
+		dialled := r.service.options.Excuses.Extend(nil, lag.Unregistered).Start(c.started)
+		return later(c.end, dialled.Add(r.service.options.Grace))
+	}
 	end := later(later(c.end, c.lateEnd), time.Now().Add(r.partition.listWait(r.name)))
 	if c.witnesses.allReturned() {
 		return end
 	}
-	start := later(r.service.lastReturn, r.service.lagOf(lag.Unknown).Start(c.started))
+	start := later(r.service.lastReturn, lagOf(r.service, lag.Unknown).Start(c.started))
 	return later(end, start.Add(r.service.options.Grace))
 }
 
