@@ -48,6 +48,9 @@ const (
 	NodeNames
 	MeasureCall
 	MeasureReply
+	Excuses
+	ObjectCall
+	ObjectReply
 )
 
 const (

@@ -1,0 +1,137 @@
+package workers
+
+import (
+	"sync"
+	"time"
+
+	"github.com/hyroute/hyroute/node/internal/lag"
+)
+
+const (
+	// failureTolerance is how long an object's dials or starts may keep failing before its grace periods run.
+	failureTolerance = 5 * time.Second
+	// startLimit is how long an object counts as starting, from its dial or from the last start that it may have waited
+	// behind. One of 0.8.0 never says that it has started.
+	startLimit = time.Minute
+)
+
+// outages has the listening objects of a pool that are not both connected and started. It keeps their grace periods
+// from running for as long as their return is in sight. It is safe for concurrent use.
+type outages struct {
+	excuse func(name string) (end func())
+
+	mu       sync.Mutex
+	excused  map[*object]*outage
+	givenUp  map[*object]bool // these get no further excuse until they have worked
+	answered time.Time        // when the worker last accepted a dial
+	// lastStart is the latest outage that has ended with a start.
+	lastStart struct{ began, ended time.Time }
+}
+
+type outage struct {
+	began, firstFailure time.Time
+	connected           time.Time // zero unless it has accepted its latest dial
+	endExcuse           func()
+	limit               *time.Timer
+}
+
+func newOutages(excuse func(name string) (end func())) *outages {
+	return &outages{excuse: excuse, excused: map[*object]*outage{}, givenUp: map[*object]bool{}}
+}
+
+// begin records that an object is about to be dialled.
+func (all *outages) begin(o *object) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.excused[o] != nil || all.givenUp[o] {
+		return
+	}
+	current := &outage{began: time.Now(), endExcuse: all.excuse(o.name)}
+	current.limit = time.AfterFunc(lag.MaxExcuse, func() { all.expire(o, current) })
+	all.excused[o] = current
+}
+
+// connected records that an object has accepted a dial, and is now starting.
+func (all *outages) connected(o *object) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.answered = time.Now()
+	if current := all.excused[o]; current != nil {
+		current.connected = time.Now()
+		current.limit.Reset(startLimit)
+	}
+}
+
+// failed records the failure of a dial or a start.
+func (all *outages) failed(o *object) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	current := all.excused[o]
+	if current == nil {
+		return
+	}
+	current.connected = time.Time{}
+	if current.firstFailure.IsZero() {
+		current.firstFailure = time.Now()
+	} else if time.Since(current.firstFailure) > failureTolerance {
+		all.giveUp(o)
+	}
+}
+
+// timedOut records a dial without an answer. If the worker has accepted no other meanwhile, the objects that were
+// waiting for their turn would wait in vain.
+func (all *outages) timedOut(dialled time.Time) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.answered.After(dialled) {
+		return
+	}
+	for o, current := range all.excused {
+		if current.connected.IsZero() && !current.began.After(dialled) {
+			all.giveUp(o)
+		}
+	}
+}
+
+// started records that an object has finished its start.
+func (all *outages) started(o *object) {
+	all.mu.Lock()
+	if current := all.excused[o]; current != nil {
+		all.lastStart.began = current.began
+		all.lastStart.ended = time.Now()
+	}
+	all.mu.Unlock()
+	all.end(o)
+}
+
+// end records that an object works again, or is no longer dialled.
+func (all *outages) end(o *object) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.giveUp(o)
+	delete(all.givenUp, o)
+}
+
+func (all *outages) expire(o *object, expired *outage) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.excused[o] != expired {
+		return
+	}
+	left := min(startLimit-time.Since(all.lastStart.ended), lag.MaxExcuse-time.Since(expired.began))
+	if left > 0 && !all.lastStart.began.After(expired.connected) {
+		expired.limit.Reset(left)
+	} else {
+		all.giveUp(o)
+	}
+}
+
+// giveUp lets an object's grace periods run. mu is held.
+func (all *outages) giveUp(o *object) {
+	if current := all.excused[o]; current != nil {
+		current.limit.Stop()
+		current.endExcuse()
+		delete(all.excused, o)
+		all.givenUp[o] = true
+	}
+}
