@@ -232,7 +232,7 @@ integration-web: test-tools
 	cd web && npm run --silent test:real
 
 # Each guide mostly waits, so three share the processors.
-guides: build
+guides: build workerd
 	node --test --test-reporter=spec --test-concurrency=3 e2e/guides/$(or $(GUIDE),*).test.mjs
 
 edge: test-tools workerd

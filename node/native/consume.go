@@ -67,7 +67,7 @@ func (r *request) renew(cons *consumer, from destinations.Resolution) (*consumer
 	}
 	cons.notesRetained = r.NotesRetained
 	if r.Retained {
-		binding, err := r.binding(cons.guard)
+		binding, err := bindingOf(r, cons.guard)
 		if err != nil {
 			return nil, err
 		}
@@ -88,7 +88,7 @@ func (r *request) startConsumer(
 		}
 	}
 	guard := r.service.Resolver.Guard(c.login, destinations.Consume, from)
-	binding, err := r.binding(guard)
+	binding, err := bindingOf(r, guard)
 	if err != nil {
 		return nil, err
 	}
@@ -144,8 +144,8 @@ func (r *request) startConsumer(
 	return cons, nil
 }
 
-// binding returns what the request's subscription collects.
-func (r *request) binding(guard *destinations.Guard) (broker.Binding, error) {
+// bindingOf returns what a request's subscription collects.
+func bindingOf(r *request, guard *destinations.Guard) (broker.Binding, error) {
 	selector, err := broker.ParseSelector(r.Selector)
 	if err != nil {
 		return broker.Binding{}, err

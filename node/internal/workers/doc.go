@@ -7,7 +7,6 @@
 // objects.
 //
 // An object that subscribes, consumes or is in a room says that it is listening. The Dialer keeps such objects
-// connected, and a [Store] has their names for the next start and for the other nodes. While such an
-// object is being dialled or starts, the node excuses its absence. An operator can remove one, which the Store keeps
-// too.
+// connected, and a [Store] has their names for the next start and for the other nodes. While such an object is being
+// dialled or starts, the node excuses its absence. An operator can remove one, which the Store keeps too.
 package workers
