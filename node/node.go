@@ -66,7 +66,7 @@ func New(c Config) (*Node, error) {
 	}
 	n.catalogue, n.sockets, n.routes = newCatalogue(&n.config), newSocketTable(n), newRouteTable(n)
 	n.lag = newLagMeter(n)
-	n.excuses = newExcuses(n.mesh)
+	n.excuses = newExcuses(n)
 	n.admission = newAdmission(n.lag.awaitServices)
 	n.departed = &departedSessions{node: n}
 	n.watches = newPeerWatches(n)

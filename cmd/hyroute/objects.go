@@ -75,7 +75,8 @@ func removeObjectsCommand() *cobra.Command {
 		Use:   "remove NAME...",
 		Short: "Disconnect objects and free their places (the node needs --api)",
 		Long: "Disconnect objects and free their places. The node needs --api.\n\n" +
-			"An object keeps its storage and its durable subscriptions. A later message to its name starts it anew.",
+			"An object keeps its storage and its durable subscriptions. A message to its name, a lookup of the name\n" +
+			"or a watcher of its registration starts it anew. The node forgets a removal after a week.",
 		Args: func(c *cobra.Command, args []string) error {
 			return argumentCount(1, len(args), "one or more names from 'hyroute objects list'")(c, args)
 		},

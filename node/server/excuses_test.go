@@ -53,7 +53,7 @@ func loseExcusedClient(t *testing.T) *excusedClient {
 		c.offline.Store(true)
 		return nil
 	}))
-	c.endExcuse = s.node.Excuse("object", "object")
+	c.endExcuse = s.node.Excuses().Begin("object", "object")
 	router.PointAt("ws://127.0.0.1:1/ws") // nothing listens there in this network
 	router.Cut()
 	return c
@@ -109,7 +109,7 @@ func TestARoomWaitsForAnExcusedMemberAfterARestart(t *testing.T) {
 		first.Close()
 
 		second := startNode()
-		endExcuse := second.node.Excuse("object", "")
+		endExcuse := second.node.Excuses().Begin("object", "")
 		router.PointAt(second.URL())
 		time.Sleep(3 * time.Minute)
 		if !room.Connected() || len(room.Others()) != 1 {

@@ -16,7 +16,7 @@ type presence struct {
 	members   int       // for a room: the number of its live members
 	missed    time.Time // when its absence began
 	since     time.Time // when its grace period began, which an excuse postpones
-	restored  bool      // an earlier queue owner announced it
+	restored  bool      // an earlier queue owner announced it; a member has not returned since
 	announced bool
 	entry     *journal.Entry // while it is announced
 	arrival   *list.Element  // while it waits to be announced
@@ -53,6 +53,7 @@ func (t *presenceTracker) report(subject Subject, live bool, now time.Time) {
 	p := t.state(subject)
 	if room != nil && live && !p.live {
 		room.members++
+		p.restored = false
 	} else if room != nil && !live && p.live {
 		room.members--
 	}
@@ -133,13 +134,15 @@ func (t *presenceTracker) deadline(since time.Time) time.Time {
 }
 
 // excused reports whether a node has been connecting a client that would make the subject present. A room keeps such a
-// member listed by itself, except through a restart.
+// member listed by itself, except through a restart, after which it waits for the same clients as this does.
 func (t *presenceTracker) excused(p *presence, now time.Time) bool {
 	awaits := func(client lag.Client, since time.Time) bool {
 		return now.Before(lag.Grace{Since: since, Length: t.config.Grace, Lag: t.excuses.Extend(nil, client)}.End())
 	}
-	isUser := p.subject.Room == ""
-	return isUser && awaits(lag.User(p.subject.User), p.missed) || !isUser && p.restored && awaits(lag.Unknown, t.started)
+	if p.subject.Room == "" {
+		return awaits(lag.User(p.subject.User), p.missed)
+	}
+	return p.restored && (awaits(lag.Unknown, t.started) || awaits(lag.Sessionless, t.started))
 }
 
 // due returns at most limit events, in the order in which they must be published.

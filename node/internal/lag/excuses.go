@@ -19,8 +19,8 @@ type Client string
 
 // These stand for a client from before a restart, of which a service knows nothing.
 const (
-	Unknown      Client = "?" // any excused client
-	Unregistered Client = "-" // any that has not registered its name since then
+	Unknown     Client = "?" // any excused client
+	Sessionless Client = "-" // any that had no session at any node when its excuse began
 )
 
 // Runtime returns the Client for a runtime.
@@ -29,9 +29,13 @@ func Runtime(url address.Address) Client { return Client("r" + url.String()) }
 // User returns the Client for the runtimes of a user.
 func User(id string) Client { return Client("u" + id) }
 
+// A Finder returns the runtime that has registered a bare name, or zero, and whether any node has its session.
+type Finder func(name string) (owner address.Address, hasSession bool)
+
 // Excuses knows the clients that cannot return by themselves, because a node is still connecting them. Their grace
 // periods do not run meanwhile. It is safe for concurrent use. A nil *Excuses excuses nobody.
 type Excuses struct {
+	find  Finder
 	share func(c Client, excused bool)
 
 	sharing sync.Mutex // keeps the calls of share in order; taken before mu
@@ -48,20 +52,31 @@ type excuse struct {
 func (x *excuse) active() bool { return x.own > 0 || x.elsewhere }
 
 // NewExcuses returns an empty table. share tells other nodes when this one begins and ceases to excuse a client.
-func NewExcuses(share func(c Client, excused bool)) *Excuses {
-	return &Excuses{share: share, clients: map[Client]*excuse{}}
+func NewExcuses(find Finder, share func(c Client, excused bool)) *Excuses {
+	return &Excuses{find: find, share: share, clients: map[Client]*excuse{}}
 }
 
-// Begin excuses some clients, until end is called once.
-func (e *Excuses) Begin(clients ...Client) (end func()) {
+// Begin excuses a name's runtime, and its user unless that is empty, until end is called once.
+func (e *Excuses) Begin(name, user string) (end func()) {
+	if e == nil {
+		return func() {}
+	}
+	clients := []Client{Unknown}
+	owner, hasSession := e.find(name)
+	if !owner.IsZero() {
+		clients = append(clients, Runtime(owner))
+	}
+	if !hasSession {
+		clients = append(clients, Sessionless)
+	}
+	if user != "" {
+		clients = append(clients, User(user))
+	}
 	e.count(clients, 1)
 	return func() { e.count(clients, -1) }
 }
 
 func (e *Excuses) count(clients []Client, change int) {
-	if e == nil {
-		return
-	}
 	e.sharing.Lock()
 	defer e.sharing.Unlock()
 	for _, c := range clients {

@@ -3,6 +3,7 @@ package workers
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,7 +17,12 @@ import (
 const (
 	bucketPurpose = "objects"
 	bucketTimeout = 10 * time.Second // for each request
+	// refusalTime is how long errNoRoom is repeated without asking NATS again.
+	refusalTime = time.Minute
 )
+
+// errNoRoom means that the bucket must not be created. It lasts until an operator raises the account's limit.
+var errNoRoom = errors.New("the NATS account has no room for the streams")
 
 // A bucketStore has a key for each name. It purges the keys that it removes, so that they leave no tombstone.
 type bucketStore struct {
@@ -24,6 +30,9 @@ type bucketStore struct {
 	needed []string // all streams of the node
 	bucket jetstream.KeyValue
 	stream jetstream.Stream // nil until the first use
+
+	refusal   error // wraps errNoRoom
+	refusedAt time.Time
 
 	names   map[string]bool
 	version bucketVersion // of names
@@ -55,13 +64,18 @@ func (s *bucketStore) open(ctx context.Context) (err error) {
 // checkStreamLimit keeps the bucket, which objects can do without, from taking the place of a stream that is created
 // later, as that of closed logs is.
 func (s *bucketStore) checkStreamLimit(ctx context.Context) error {
+	if time.Since(s.refusedAt) < refusalTime {
+		return s.refusal
+	}
 	missing, allowed, err := s.conn.MissingStreams(ctx, s.needed)
 	if err != nil || len(missing) <= allowed {
 		return err
 	}
-	const format = "the NATS account has no room for the streams %s; raise its max_streams by %d"
-	problem := fmt.Errorf(format, strings.Join(missing, ", "), len(missing)-allowed)
+	const format = "%w %s; raise its max_streams by %d"
+	problem := fmt.Errorf(format, errNoRoom, strings.Join(missing, ", "), len(missing)-allowed)
 	if slices.Contains(missing, s.conn.BucketStream(bucketPurpose)) {
+		s.refusal = problem
+		s.refusedAt = time.Now()
 		return problem
 	}
 	s.conn.Logger.Warn(problem.Error())
@@ -92,18 +106,37 @@ func (s *bucketStore) refresh(ctx context.Context) error {
 	s.version = version
 	clear(s.names)
 	for subject := range info.State.Subjects {
-		name, err := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(subject, s.subject("")))
+		entry, err := entryOf(strings.TrimPrefix(subject, s.subject("")))
 		if err == nil {
-			s.names[string(name)] = true
+			s.names[entry] = true
 		}
 	}
 	return nil
 }
 
+// keyOf leaves removedPrefix unencoded, because a node of 0.8.0 skips the keys that are not base64url.
+func keyOf(entry string) string {
+	name, removed := strings.CutPrefix(entry, removedPrefix)
+	key := base64.RawURLEncoding.EncodeToString([]byte(name))
+	if removed {
+		return removedPrefix + key
+	}
+	return key
+}
+
+func entryOf(key string) (string, error) {
+	encoded, removed := strings.CutPrefix(key, removedPrefix)
+	name, err := base64.RawURLEncoding.DecodeString(encoded)
+	if removed {
+		return removedPrefix + string(name), err
+	}
+	return string(name), err
+}
+
 // Change implements Store.
 func (s *bucketStore) Change(ctx context.Context, changes map[string]bool) error {
 	for name, listening := range changes {
-		key := base64.RawURLEncoding.EncodeToString([]byte(name))
+		key := keyOf(name)
 		err := s.request(ctx, func(ctx context.Context) error { return s.write(ctx, key, listening) })
 		if err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
+	"github.com/hyroute/hyroute/node/internal/lag"
 )
 
 // Node is what a Dialer needs of a node.Node.
@@ -18,7 +19,7 @@ type Node interface {
 	Wake(name string)
 	Dials(name string) bool
 	RenewNames(name string)
-	Excuse(name, user string) (end func())
+	Excuses() *lag.Excuses
 }
 
 // A Dialer is a node.Waker. Its methods are safe for concurrent use.
@@ -98,7 +99,8 @@ func (d *Dialer) Serves(name string) bool {
 	return d.workers.Find(name) != nil
 }
 
-// Wake implements node.Waker.
+// Wake implements node.Waker. It undoes a removal whatever has caused it, because a sender that waits for the object
+// only looks up or watches its name.
 func (d *Dialer) Wake(name string) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -130,7 +132,7 @@ func (d *Dialer) Handler(next http.Handler) http.Handler {
 		case !c.verify(purposeWake, worker.Secret, signature):
 			http.Error(w, "the secret differs from the node's, or a clock is over 5 minutes off", http.StatusForbidden)
 		case removed && (reminder || d.listeners.isBarred(c.name)):
-			http.Error(w, "an operator has removed this object; a message to its name starts it anew", http.StatusGone)
+			http.Error(w, removedText, http.StatusGone)
 		case removed: // it may have something to send, but node.Wake would give it a place again
 			p.wake(c.name)
 			w.WriteHeader(http.StatusAccepted)

@@ -2,6 +2,7 @@ package workers
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -86,6 +87,9 @@ func (l *listeners) sync(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.failing = err != nil || loadErr != nil
+	if errors.Is(loadErr, errNoRoom) { // nothing is stored that could be deleted; the rest is for when there is room
+		maps.DeleteFunc(l.unsaved, func(_ string, listed bool) bool { return !listed })
+	}
 	if loadErr != nil {
 		return loadErr
 	}

@@ -17,6 +17,8 @@ import (
 	"github.com/hyroute/hyroute/internal/sleep"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/lag"
+	"github.com/hyroute/hyroute/runtime/address"
 )
 
 // An excusingNode greets each object, and records when the excuses end.
@@ -33,16 +35,31 @@ func (n *excusingNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (n *excusingNode) Excuse(name, _ string) (end func()) {
+func (n *excusingNode) Excuses() *lag.Excuses {
+	var excused string
+	var runtime lag.Client
+	find := func(name string) (address.Address, bool) {
+		owner := address.MustParse("runtime://localhost/" + name)
+		excused = name
+		runtime = lag.Runtime(owner)
+		return owner, true
+	}
+	return lag.NewExcuses(find, func(c lag.Client, begins bool) {
+		if c == runtime {
+			n.record(excused, begins)
+		}
+	})
+}
+
+func (n *excusingNode) record(name string, begins bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.active++
-	return func() {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		n.active--
-		n.ended[name] = append(n.ended[name], time.Now())
+	if begins {
+		n.active++
+		return
 	}
+	n.active--
+	n.ended[name] = append(n.ended[name], time.Now())
 }
 
 // dialMany has a pool dial listening objects of a worker in memory, and waits for ten minutes.

@@ -43,7 +43,7 @@ func newPool(w destinations.Worker, domain string, node Node, listeners *listene
 	return &pool{
 		config: w, domain: domain, node: node, listeners: listeners, logger: logger.With("worker", w.URL),
 		warnings: rate.Sometimes{Interval: warningInterval}, limits: newDialLimits(), objects: map[string]*object{},
-		outages: newOutages(func(name string) func() { return node.Excuse(name, w.User) }),
+		outages: newOutages(func(name string) func() { return node.Excuses().Begin(name, w.User) }),
 	}
 }
 

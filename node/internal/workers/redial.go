@@ -65,15 +65,14 @@ func (d *Dialer) relist() {
 }
 
 // redial connects the listening objects that are this node's to dial, and that no node has. It returns the names that
-// match no configured worker.
+// match no configured worker, and the entries of removed objects.
 func (d *Dialer) redial() (unserved []string) {
-	for _, entry := range d.listeners.list() {
-		name := strings.TrimPrefix(entry, removedPrefix)
+	for _, name := range d.listeners.list() {
 		d.mu.RLock()
 		p := d.pools[d.workers.Find(name)]
 		d.mu.RUnlock()
-		if p == nil {
-			unserved = append(unserved, entry)
+		if p == nil || strings.HasPrefix(name, removedPrefix) {
+			unserved = append(unserved, name)
 		} else if !p.has(name) && !d.listeners.isRemoved(name) && p.node.Dials(name) {
 			p.redial(name)
 		}
@@ -82,7 +81,8 @@ func (d *Dialer) redial() (unserved []string) {
 }
 
 // unservedNames holds since when each listed name has matched no configured worker. Such a name is forgotten like an
-// unreachable object, and not at once, because the configuration may be wrong or another node's may be newer.
+// unreachable object, and not at once, because the configuration may be wrong or another node's may be newer. The
+// entry of a removed object expires in the same way.
 type unservedNames struct{ since map[string]time.Time }
 
 // expire takes all names that are unserved now, and removes from the list those that have been so for too long.

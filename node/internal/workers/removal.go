@@ -13,9 +13,10 @@ import (
 )
 
 const (
-	// removedPrefix marks the name of a removed object in the Store. No object's name has a slash, so a node of 0.8.0
-	// takes such an entry for a name without a worker.
+	// removedPrefix marks the name of a removed object in the Store. No object's name has a slash. A Store hides these
+	// entries from a node of 0.8.0, which would dial them if a worker has the name "*".
 	removedPrefix = "/"
+	removedText   = "an operator has removed this object; a message to its name, a lookup or a watcher starts it anew"
 	// removalTime is how long a removed object cannot ask for a dial at all. One that is awake would otherwise reconnect
 	// within its grace periods.
 	removalTime = time.Minute
@@ -74,14 +75,17 @@ func (d *Dialer) describe(name string) Listener {
 	return l
 }
 
-// Remove disconnects a listening object and frees its place. It gets none again until a message is sent to its name.
-// All nodes learn that first, because the object may turn to any of them when its socket ends. After an error,
-// the removal may not be in force everywhere, or may not outlast a restart.
+// Remove disconnects a listening object and frees its place. It gets none again until Wake, or for a week. All nodes
+// learn that first, because the object may turn to any of them when its socket ends. After an error, the removal may
+// not be in force everywhere, or may not outlast a restart.
 func (d *Dialer) Remove(ctx context.Context, name string) error {
 	barErr := d.performEverywhere(ctx, stepBar, name)
 	d.listeners.set(name, false)
 	d.listeners.set(removedPrefix+name, true)
 	storeErr := d.listeners.sync(ctx)
+	if errors.Is(storeErr, errNoRoom) { // as on a node without storage
+		storeErr = nil
+	}
 	disconnectErr := d.performEverywhere(ctx, stepDisconnect, name)
 	if err := cmp.Or(barErr, storeErr, disconnectErr); err != nil {
 		return fmt.Errorf("the removal is not confirmed: %w", err)

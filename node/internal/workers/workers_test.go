@@ -14,6 +14,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/lag"
 )
 
 const secret = "a secret that only these tests use"
@@ -42,7 +43,7 @@ func (onlyNode) Wake(string)       {}
 func (onlyNode) Dials(string) bool { return true }
 func (onlyNode) RenewNames(string) {}
 
-func (onlyNode) Excuse(string, string) (end func()) { return func() {} }
+func (onlyNode) Excuses() *lag.Excuses { return nil }
 
 func TestCheckNamesTheKey(t *testing.T) {
 	for want, change := range map[string]func(*destinations.Worker){
