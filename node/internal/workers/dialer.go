@@ -55,7 +55,8 @@ func (d *Dialer) Configure(node Node, workers destinations.Workers) {
 	if d.closed {
 		workers = nil
 	}
-	if len(workers) > 0 && d.stop == nil {
+	isFirst := len(workers) > 0 && d.stop == nil
+	if isFirst {
 		d.startRedialling()
 	}
 	unused := d.pools
@@ -65,6 +66,9 @@ func (d *Dialer) Configure(node Node, workers destinations.Workers) {
 	for i := range workers {
 		w := &workers[i]
 		d.pools[w] = newPool(*w, d.domain, node, d.listeners, d.logger)
+		if isFirst && d.listeners.store == nil {
+			d.pools[w].outages.expectReturns()
+		}
 		for old, p := range unused {
 			if reflect.DeepEqual(old, w) {
 				p.retain(func(name string) bool { return workers.Find(name) == w })

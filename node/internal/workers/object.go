@@ -69,7 +69,7 @@ func (o *object) serve(ctx context.Context, retries *backoff) error {
 		if ctx.Err() == nil && !errors.Is(err, errNotListening) {
 			o.pool.warn(o.name, err)
 		}
-		if !errors.Is(err, errNoTurn) {
+		if !errors.Is(err, errNoTurn) && !errors.Is(err, errNoAnswer) {
 			o.pool.outages.failed(o)
 		}
 		return err

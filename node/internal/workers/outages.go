@@ -13,6 +13,8 @@ const (
 	// startLimit is how long an object counts as starting, from its dial or from the last start that it may have waited
 	// behind. One of 0.8.0 never says that it has started.
 	startLimit = time.Minute
+	// returnPause is how long a node without storage waits, after its start, for one more object to ask for a dial.
+	returnPause = 15 * time.Second
 )
 
 // outages has the listening objects of a pool that are not both connected and started. It keeps their grace periods
@@ -23,7 +25,9 @@ type outages struct {
 	mu       sync.Mutex
 	excused  map[*object]*outage
 	givenUp  map[*object]bool // these get no further excuse until they have worked
-	answered time.Time        // when the worker last accepted a dial
+	answered time.Time        // when an object last accepted a dial, or finished its start
+	// returns ends the excuse of expectReturns. It is nil once that cannot be extended.
+	returns *time.Timer
 	// lastStart is the latest outage that has ended with a start.
 	lastStart struct{ began, ended time.Time }
 }
@@ -39,6 +43,19 @@ func newOutages(excuse func(name string) (end func())) *outages {
 	return &outages{excuse: excuse, excused: map[*object]*outage{}, givenUp: map[*object]bool{}}
 }
 
+// expectReturns excuses the objects that a node without storage has forgotten. A busy worker may need longer than a
+// grace period until each has asked for its dial.
+func (all *outages) expectReturns() {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.returns = time.AfterFunc(returnPause, all.excuse(""))
+	time.AfterFunc(lag.MaxExcuse, func() {
+		all.mu.Lock()
+		defer all.mu.Unlock()
+		all.returns = nil
+	})
+}
+
 // begin records that an object is about to be dialled.
 func (all *outages) begin(o *object) {
 	all.mu.Lock()
@@ -49,6 +66,13 @@ func (all *outages) begin(o *object) {
 	current := &outage{began: time.Now(), endExcuse: all.excuse(o.name)}
 	current.limit = time.AfterFunc(lag.MaxExcuse, func() { all.expire(o, current) })
 	all.excused[o] = current
+	if all.returns == nil {
+		return
+	}
+	wasWaiting := all.returns.Stop()
+	if wasWaiting {
+		all.returns.Reset(returnPause)
+	}
 }
 
 // connected records that an object has accepted a dial, and is now starting.
@@ -78,8 +102,8 @@ func (all *outages) failed(o *object) {
 	}
 }
 
-// timedOut records a dial without an answer. If the worker has accepted no other meanwhile, the objects that were
-// waiting for their turn would wait in vain.
+// timedOut records a dial without an answer. If no object has answered meanwhile, those that were waiting for their
+// turn would wait in vain. Otherwise the worker is only slow.
 func (all *outages) timedOut(dialled time.Time) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -99,6 +123,7 @@ func (all *outages) started(o *object) {
 	if current := all.excused[o]; current != nil {
 		all.lastStart.began = current.began
 		all.lastStart.ended = time.Now()
+		all.answered = time.Now()
 	}
 	all.mu.Unlock()
 	all.end(o)

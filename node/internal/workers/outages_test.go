@@ -180,3 +180,52 @@ func TestObjectsThatShareAThreadAreNotTakenForDead(t *testing.T) {
 		}
 	})
 }
+
+func TestANodeWithoutStorageWaitsWhileObjectsKeepReturning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var ended time.Time
+		all := newOutages(func(name string) func() {
+			if name != "" {
+				return func() {}
+			}
+			return func() { ended = time.Now() }
+		})
+		start := time.Now()
+		all.expectReturns()
+		for _, pause := range []time.Duration{14 * time.Second, 14 * time.Second, 16 * time.Second} {
+			time.Sleep(pause)
+			synctest.Wait()
+			all.begin(&object{name: "late"})
+		}
+		time.Sleep(time.Hour)
+		synctest.Wait()
+		if waited := ended.Sub(start); waited != 28*time.Second+returnPause {
+			t.Errorf("the excuse ended after %v", waited)
+		}
+	})
+}
+
+func TestDialsThatTimeOutOnAWorkerThatAnswersOthersAreNoFailures(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var dials atomic.Int64
+		n, start := dialMany(t, 9, func(w http.ResponseWriter, r *http.Request) {
+			c, _ := parseCredential(r.Header.Get("Authorization"))
+			if c.name == "chat-0" && dials.Add(1) <= 3 {
+				<-r.Context().Done()
+				return
+			}
+			// The others start one after another.
+			listenerThat(0, func(name string, conn *websocket.Conn) {
+				time.AfterFunc(time.Duration(name[len(name)-1]-'0')*5*time.Second, func() {
+					conn.Write(context.Background(), websocket.MessageText, []byte(saysListening))
+				})
+				readToEnd(conn)
+			})(w, r)
+		})
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		if took := n.ended["chat-0"][0].Sub(start); took < 3*dialTimeout {
+			t.Errorf("its excuse ended after %v, before its fourth dial", took)
+		}
+	})
+}
