@@ -71,19 +71,19 @@ const shared = new WeakSet<Doc>();
 export function useYjs(
   runtime: Runtime | null | undefined,
   name: string | null | undefined,
-  { doc: given, awareness, preloaded, ...options }: UseYjsOptions = {},
+  { doc: given, awareness, cache, preloaded, ...options }: UseYjsOptions = {},
 ): UseYjsResult {
   const shown = useDocument(name, { given: given ?? awareness?.doc, preloaded, store: options.store });
   const { doc } = shown;
-  const source = useMemo(() => runtime && { runtime, doc, awareness }, [runtime, doc, awareness]);
+  const source = useMemo(() => runtime && { runtime, doc, awareness, cache }, [runtime, doc, awareness, cache]);
   const [failure, setFailure] = useState<{ provider: HyrouteProvider; error: HyrouteError }>();
   const [earlier, reportEarlier] = useEarlierError(name);
   const { value: provider, error } = useResource(
     source && name ? source : undefined,
     JSON.stringify([name, options]),
-    async ({ runtime, doc, awareness }, signal) => {
+    async ({ runtime, doc, awareness, cache }, signal) => {
       const place = { runtime, name: name!, secret: options.secret };
-      const provider = new HyrouteProvider(runtime, place.name, doc, { ...options, awareness });
+      const provider = new HyrouteProvider(runtime, place.name, doc, { ...options, awareness, cache });
       // What an earlier runtime could not save is still in this document.
       if (shared.has(doc) && !given) reportEarlier(undefined);
       shared.add(doc);

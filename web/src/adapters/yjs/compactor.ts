@@ -1,87 +1,161 @@
-import { type Doc, encodeStateAsUpdate } from "yjs";
+import { encodeStateAsUpdate } from "yjs";
 import type { Timer } from "../../base/async.ts";
-import type { RoomLog } from "../../index.ts";
+import { slowestRate } from "../../base/backlog.ts";
+import type { RoomLog, RoomLogItem } from "../../index.ts";
+import { clocksOf, holdsBack } from "./contents.ts";
 import { historyOf } from "./log-entries.ts";
-import { makeSnapshot, readAll } from "./snapshot.ts";
+import { makeSnapshot, readAll, type Snapshot } from "./snapshot.ts";
+import type { Unsaved } from "./unsaved.ts";
 
 // A log may be this many times as large as its document, plus some bytes. Many entries make opening slow.
 const maxGrowth = 2;
 const whileEditing: Allowance = { bytes: 2048, entries: 1000 };
 const onLeaving: Allowance = { bytes: 0, entries: 100 };
+// The least that an entry costs on the wire. A snapshot is due only when the entries have cost as much as it will.
+const bytesPerEntry = 64;
 // Measuring a document means encoding it, so it gets a small share of the time.
 const shortestPause = 1000;
 const pausePerMeasuring = 200;
+// In milliseconds, besides the time that the slowest link needs for the snapshot.
+const shortestTurn = 5000;
 
 interface Allowance {
   readonly bytes: number;
   readonly entries: number;
 }
 
-/** Replaces a log by a snapshot when it has outgrown its document. */
+export interface CompactorHooks {
+  /** How many members would compact before this one. */
+  rank(): number;
+  /** Resolves when `done` is true, or when a new read has reached the log's end. */
+  readBack(done: () => boolean): Promise<void>;
+  failed(error: unknown): void;
+}
+
+/** Replaces a log by a snapshot when it has outgrown its document. The members take turns, in the order of `rank`. */
 export class Compactor {
   readonly #log: RoomLog;
-  readonly #doc: Doc;
-  readonly #failed: (error: unknown) => void;
+  readonly #unsaved: Unsaved;
+  readonly #needsPayers: boolean;
+  readonly #hooks: CompactorHooks;
   /** The document's encoded size when it was last measured, and the log's before that. */
   #size: number;
   #pause = shortestPause;
   #timer: Timer | undefined;
+  /** When the first member's turn has begun. Undefined while no snapshot is due. */
+  #dueSince: number | undefined;
   #running: Promise<void> | undefined;
   #stopped = false;
 
-  constructor(log: RoomLog, doc: Doc, failed: (error: unknown) => void) {
+  /** `needsPayers` is false on a node without logins. */
+  constructor(log: RoomLog, unsaved: Unsaved, needsPayers: boolean, hooks: CompactorHooks) {
     this.#log = log;
-    this.#doc = doc;
-    this.#failed = failed;
-    this.#size = log.info.snapshotBytes + log.info.entryBytes;
+    this.#unsaved = unsaved;
+    this.#needsPayers = needsPayers;
+    this.#hooks = hooks;
+    this.#size = this.#logSize;
   }
 
   /** Notes that the log has grown. The document may have shrunk, too. */
   watch(): void {
     if (this.#stopped) return;
-    if (!this.#running && this.#outgrown(whileEditing)) void this.#check(whileEditing);
-    else this.#timer ??= setTimeout(() => this.#check(whileEditing), this.#pause);
+    if (!this.#running && this.#dueSince === undefined && this.#outgrown(whileEditing)) this.#check();
+    else this.#timer ??= setTimeout(() => this.#check(), this.#pause);
   }
 
   /** Leaves the log small for the time in which nobody is there. */
   async finish(): Promise<void> {
     await this.#running;
-    await this.#check(onLeaving);
+    if (this.#hooks.rank() > 0) return;
+    this.#measure();
+    if (this.#outgrown(onLeaving)) await this.#run();
+  }
+
+  /** Forgets what was due, until the next `watch`. */
+  pause(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    this.#dueSince = undefined;
   }
 
   stop(): void {
     this.#stopped = true;
-    clearTimeout(this.#timer);
+    this.pause();
+  }
+
+  get #logSize(): number {
+    return this.#log.info.snapshotBytes + this.#log.info.entryBytes;
+  }
+
+  get #turnLength(): number {
+    return shortestTurn + this.#size / slowestRate;
   }
 
   #outgrown(allowance: Allowance): boolean {
-    const { snapshotBytes, entryBytes, entries } = this.#log.info;
-    if (entries > allowance.entries) return true;
-    return entries > 0 && snapshotBytes + entryBytes > maxGrowth * this.#size + allowance.bytes;
+    const { entries } = this.#log.info;
+    if (entries > Math.max(allowance.entries, this.#size / bytesPerEntry)) return true;
+    return entries > 0 && this.#logSize > maxGrowth * this.#size + allowance.bytes;
   }
 
-  async #check(allowance: Allowance): Promise<void> {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
+  #measure(): void {
     const began = performance.now();
-    this.#size = encodeStateAsUpdate(this.#doc).length;
+    this.#size = encodeStateAsUpdate(this.#unsaved.doc).length;
     this.#pause = Math.max(shortestPause, pausePerMeasuring * (performance.now() - began));
-    if (this.#outgrown(allowance)) await this.#run();
+  }
+
+  #check(): void {
+    const dueSince = this.#dueSince ?? performance.now();
+    this.pause();
+    this.#measure();
+    if (!this.#outgrown(whileEditing)) return;
+    this.#dueSince = dueSince;
+    if (performance.now() >= dueSince + this.#hooks.rank() * this.#turnLength) void this.#run();
+    // A member before this one may leave meanwhile.
+    else this.watch();
   }
 
   #run(): Promise<void> {
-    this.#running ??= this.#compact()
-      .catch(this.#failed)
-      .finally(() => {
-        this.#running = undefined;
-      });
+    this.#running ??= this.#compactOrBackOff().finally(() => {
+      this.#running = undefined;
+    });
     return this.#running;
   }
 
-  async #compact(): Promise<void> {
+  async #compactOrBackOff(): Promise<void> {
+    try {
+      const snapshot = (await this.#snapshotFromCopy()) ?? (await this.#snapshotFromLog());
+      if (snapshot) await this.#log.snapshotWith(snapshot.position, snapshot.value, snapshot.terms);
+      this.#dueSince = undefined;
+    } catch (error) {
+      this.#dueSince = performance.now() + this.#turnLength;
+      this.#hooks.failed(error);
+    }
+  }
+
+  /**
+   * Saves the download. The copy has all of the log, and also unsaved edits. Once the log has those too, the copy as it
+   * was and the items since then are exactly the log. Undefined if that is not sure.
+   */
+  async #snapshotFromCopy(): Promise<Snapshot | undefined> {
+    const unsaved = this.#unsaved;
+    const { doc, stored, serial } = unsaved;
+    const { position, payers } = stored;
+    if (!position || holdsBack(doc) || (this.#needsPayers && !payers)) return undefined;
+    const update = encodeStateAsUpdate(doc);
+    const value = payers?.appendTo(update, doc, clocksOf(doc)) ?? update;
+    const items: RoomLogItem[] = [{ type: "snapshot", value, position }];
+    const isSaved = (): boolean => unsaved.pending.every((pending) => pending.serial > serial);
+    const stopRecording = unsaved.record(items);
+    await this.#hooks.readBack(isSaved);
+    stopRecording();
+    if (!isSaved() || unsaved.stored !== stored) return undefined;
+    const snapshot = makeSnapshot(items, historyOf(doc));
+    // The copy may have history for which the log had no room.
+    return snapshot.value.length <= this.#logSize ? snapshot : undefined;
+  }
+
+  async #snapshotFromLog(): Promise<Snapshot | undefined> {
     const items = await readAll(this.#log);
-    if (!items.some(({ type }) => type === "entry")) return;
-    const { position, value, terms } = makeSnapshot(items, historyOf(this.#doc));
-    await this.#log.snapshotWith(position, value, terms);
+    return items.some(({ type }) => type === "entry") ? makeSnapshot(items, historyOf(this.#unsaved.doc)) : undefined;
   }
 }

@@ -1,7 +1,7 @@
 import { encodeStateVector } from "yjs";
 import type { Room } from "../../index.ts";
 import { type Channel, Kind, type Packet } from "./channel.ts";
-import { encodeRanges } from "./log-entries.ts";
+import { emptyUpdate } from "./log-entries.ts";
 import type { Counts, Note } from "./note.ts";
 import type { Peer, Peers } from "./peers.ts";
 import type { Replica } from "./replica.ts";
@@ -10,6 +10,8 @@ import { blockedUpdates } from "./summary.ts";
 const emptyVector = Uint8Array.of(0);
 
 export interface ComparisonHooks {
+  /** The provider has `store`. */
+  readonly stores: boolean;
   /** Applies a packet's update. */
   apply(packet: Packet): void;
   /** Whether this member will see to it that an update is stored. */
@@ -104,7 +106,8 @@ export class Comparisons {
   /** A member that does not use notes reads the request as a plain pull, so it needs the real state vector. */
   request({ member, usesNotes }: Peer, note: Note): void {
     const vector = usesNotes ? emptyVector : encodeStateVector(this.#replica.doc);
-    this.#channel.send(Kind.pull, vector, member, { ...note, confirms: note.want === "updates" });
+    const confirms = note.want === "updates";
+    this.#channel.send(Kind.pull, vector, member, { ...note, confirms, stores: confirms && this.#hooks.stores });
   }
 
   /** Sends the digest to one member, or to all. Those whose own digest differs ask for updates. */
@@ -119,7 +122,8 @@ export class Comparisons {
       this.sendDigest(peer);
       return;
     }
-    const { update, clients } = this.#replica.summary.answer(request);
+    const { lacking, clients } = this.#replica.summary.answer(request);
+    const update = this.#replica.encode(lacking, !!request.stores) ?? emptyUpdate;
     const has = request.buckets ? undefined : this.#peers.counts(this.#replica.count);
     this.#sendBlocked(peer);
     if (request.confirms) this.#channel.expectConfirmations(peer.member);
@@ -146,7 +150,7 @@ export class Comparisons {
   receiveAnswer(peer: Peer, packet: Packet, { clients = [], has }: Note): void {
     const hasMore = clients.length > 0 && !this.#room.self.readOnly;
     const ranges = hasMore ? this.#replica.summary.remainder(clients, packet.payload) : undefined;
-    const remainder = ranges && encodeRanges(this.#replica.doc, ranges.insertions, ranges.deletions);
+    const remainder = ranges && this.#replica.encode(ranges, peer.sharesLog);
     this.#hooks.apply(packet);
     this.#complete(peer, has ?? this.#open.get(peer)?.has, remainder);
   }

@@ -42,6 +42,25 @@ export function contentsOfUpdate(update: Uint8Array): Contents {
   return { insertions, deletions: rangesOf(ds) };
 }
 
+/** Whether Yjs holds back an update for lack of an earlier one. */
+export function holdsBack({ store }: Doc): boolean {
+  return !!store.pendingStructs || !!store.pendingDs;
+}
+
+/** The parts of some insertions that have arrived as deleted, without an item. No transaction lists them as deleted. */
+export function collectedIn({ store }: Doc, insertions: Range[]): Range[] {
+  const collected: Range[] = [];
+  for (const { client, start, end } of insertions) {
+    const structs = store.clients.get(client)!;
+    for (let i = findIndexSS(structs, start); i < structs.length && structs[i]!.id.clock < end; i++) {
+      const { id, length } = structs[i]!;
+      if (isItem(structs[i]!)) continue;
+      collected.push({ client, start: Math.max(start, id.clock), end: Math.min(end, id.clock + length) });
+    }
+  }
+  return collected;
+}
+
 /** What another document must have before it can apply these insertions. */
 export function dependenciesOf({ store }: Doc, insertions: Range[]): Clocks {
   const needed: Clocks = new Map();

@@ -1,9 +1,18 @@
-import { type Doc, encodeStateAsUpdate } from "yjs";
+import type { Doc } from "yjs";
 import { inMicrotask } from "../../base/async.ts";
 import type { Member, Room } from "../../index.ts";
 import type { Changes } from "./changes.ts";
 import { type Channel, Kind } from "./channel.ts";
 import { preloadedContents } from "./preloaded.ts";
+
+export interface DeliveryHooks {
+  /** False if changes stay unsynced until something else says that they have arrived. */
+  readonly confirms: boolean;
+  /** Whether some changes wait for their broadcast. */
+  holds(): boolean;
+  /** All that the other members may lack. */
+  whole(): Uint8Array;
+}
 
 /**
  * Finds out when the other members have the local changes, for the duration of one membership. A member must have been
@@ -14,7 +23,7 @@ export class Delivery {
   readonly #channel: Channel;
   readonly #doc: Doc;
   readonly #changes: Changes;
-  readonly #confirms: boolean;
+  readonly #hooks: DeliveryHooks;
   /** The members that were answered since they joined, by ID. */
   readonly #answered = new Map<string, Member>();
   #waiting = false;
@@ -22,13 +31,12 @@ export class Delivery {
   /** The last change that this membership has sent, once it is over. */
   #final = Infinity;
 
-  /** Unless it `confirms`, changes stay unsynced until something else says that they have arrived. */
-  constructor(room: Room, channel: Channel, doc: Doc, changes: Changes, confirms: boolean) {
+  constructor(room: Room, channel: Channel, doc: Doc, changes: Changes, hooks: DeliveryHooks) {
     this.#room = room;
     this.#channel = channel;
     this.#doc = doc;
     this.#changes = changes;
-    this.#confirms = confirms;
+    this.#hooks = hooks;
   }
 
   /** The other members that can keep the document. A read-only member has nothing to give them. */
@@ -69,9 +77,10 @@ export class Delivery {
     const missing = writers.filter(({ id }) => !this.#answered.has(id));
     const isOnlyCopy = missing.length === writers.length;
     // The log keeps what is saved, and younger members load from an older one.
-    const needed = this.#changes.unsynced > 0 ? isOnlyCopy || !this.#olderAreAnswered() : isOnlyCopy && this.#confirms;
+    const { confirms } = this.#hooks;
+    const needed = this.#changes.unsynced > 0 ? isOnlyCopy || !this.#olderAreAnswered() : isOnlyCopy && confirms;
     if (missing.length > 0 && needed && !preloadedContents(this.#doc)) {
-      this.#channel.send(Kind.update, encodeStateAsUpdate(this.#doc));
+      this.#channel.send(Kind.update, this.#hooks.whole());
       for (const member of missing) this.#answered.set(member.id, member);
     }
     return this.#channel.flush();
@@ -84,7 +93,7 @@ export class Delivery {
   }
 
   async #confirm(): Promise<void> {
-    if (!this.#confirms || this.#changes.unsynced === 0) return;
+    if (!this.#hooks.confirms || this.#changes.unsynced === 0 || this.#hooks.holds()) return;
     const last = Math.min(this.#changes.last, this.#final);
     const holders = this.writers.flatMap(({ id }) => this.#answered.get(id) ?? []);
     if (holders.length === 0 || !this.#olderAreAnswered() || !(await this.#channel.delivered())) return;

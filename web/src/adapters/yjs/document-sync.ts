@@ -2,23 +2,25 @@ import type { Doc } from "yjs";
 import type { LeaveReason, Member, Room } from "../../index.ts";
 import { type Channel, Kind, type Packet, type Part } from "./channel.ts";
 import { Comparisons } from "./comparisons.ts";
-import { LogWatch } from "./log-watch.ts";
+import { LogSharing } from "./log-sharing.ts";
 import type { Note } from "./note.ts";
 import { keyOf, type Peer, Peers } from "./peers.ts";
 import { PlainSync } from "./plain-sync.ts";
 import { Replica, type ReplicaHooks } from "./replica.ts";
 import { SourceSearch } from "./source-search.ts";
-import { decodeStatus, encodeStatus, type Status } from "./status.ts";
+import { decodeStatus, encodeStatus, type Status, slownessOf } from "./status.ts";
 import { blockedUpdates } from "./summary.ts";
 
 // As many as a room remembers.
 const maxLost = 4096;
 const noPayload = new Uint8Array();
 
-export interface SyncHooks extends Pick<ReplicaHooks, "sent" | "saves" | "keptLocal"> {
+export interface SyncHooks extends Pick<ReplicaHooks, "sent" | "saves" | "stored" | "keptLocal"> {
   /** The provider has `store`. */
   readonly stores: boolean;
   synced(): void;
+  /** See `Storage.saveIfLarge`. */
+  saveIfLarge(): Promise<void> | undefined;
   /** A member has, or was sent, everything that this one has not broadcast to it. */
   answered(member: Member): void;
   /** A member has declined the rest of what it was being sent, or has left during a gap. */
@@ -33,6 +35,7 @@ export interface SyncHooks extends Pick<ReplicaHooks, "sent" | "saves" | "keptLo
  * Read-only members only ask for updates, and are never a source.
  */
 export class DocumentSync {
+  readonly log: LogSharing;
   readonly #room: Room;
   readonly #channel: Channel;
   readonly #hooks: SyncHooks;
@@ -41,7 +44,6 @@ export class DocumentSync {
   readonly #comparisons: Comparisons;
   readonly #search: SourceSearch;
   readonly #plain: PlainSync;
-  readonly #logWatch: LogWatch;
   // The requests that came before this member could answer them.
   readonly #deferred = new Map<Peer, Note>();
   // The IDs of the members that may return.
@@ -50,8 +52,8 @@ export class DocumentSync {
   #repairDue: string[] | undefined;
   // What the application's document held back at the start.
   #blocked: Uint8Array[] = [];
-  // This member has read something from the log while it was not the one to pass that on.
-  #keepsLog = false;
+  // It is taken once, so that all members see the same order.
+  #slowness: number | undefined;
   #writes = false;
   #synced = false;
   // The document has been compared with a source since the start, or since the last gap.
@@ -67,21 +69,22 @@ export class DocumentSync {
     this.#peers = new Peers(room);
     this.#replica = new Replica(room, channel, doc, origin, {
       ...hooks,
-      passesOnLog: () => this.#isFirstWithLog && this.#someLackLog,
-      keptLog: () => {
-        // What it loads at first is part of the comparison with its source.
-        this.#keepsLog ||= this.#stored !== undefined && (!this.#isFirstWithLog || this.#someOweStatus);
-      },
+      passesOnLog: () => this.log.passesOn,
+      // What it loads at first is part of the comparison with its source.
+      keptLog: () => this.#stored !== undefined && this.log.kept(),
+      isSynced: () => this.#synced,
+      retry: () => this.#releaseIfDue(),
     });
     const answered = ({ member }: Peer): void => hooks.answered(member);
     this.#comparisons = new Comparisons(room, channel, this.#replica, this.#peers, {
+      stores: hooks.stores,
       apply: (packet) => this.#apply(packet),
       saves: hooks.saves,
       answered,
       completed: (peer, remainder) => this.#completed(peer, remainder),
     });
     this.#search = new SourceSearch(room, this.#peers, this.#comparisons, {
-      isLoading: () => !this.#ready && !this.#stopped && this.#stored !== undefined,
+      isLoading: () => !this.#ready && !this.#stopped && this.#stored !== undefined && !this.log.isAwaited,
       isStored: () => !!this.#stored,
       compare: (peer) => this.#compare(peer),
       stalled: () => this.#stored && this.#setSynced(),
@@ -93,14 +96,23 @@ export class DocumentSync {
       isLoadingFrom: (peer) => !this.#ready && this.#comparisons.isOpen(peer),
       answered,
     });
-    this.#logWatch = new LogWatch(room, doc, () => this.#plain.pullAll());
+    this.log = new LogSharing(room, doc, this.#peers, {
+      stores: hooks.stores,
+      isReady: () => this.#ready,
+      repair: () => this.#passOnLog(),
+      pull: () => this.#plain.pullAll(),
+      resume: () => this.#resume(),
+    });
   }
 
-  /** Whether another member stores any edit, or is the first to: its author, or an older member. */
-  get othersStore(): boolean {
-    if (this.#peers.first(({ sharesLog }) => sharesLog)) return true;
-    const writers = this.#peers.all.filter(({ writes }) => writes);
-    return writers.length > 0 && writers.every(({ sharesLog }) => sharesLog);
+  /** How many members would compact the log before this one. */
+  get rank(): number {
+    return this.#peers.rank(this.#ownSlowness);
+  }
+
+  /** Whether some changes wait for their broadcast. */
+  get holds(): boolean {
+    return this.#replica.holds;
   }
 
   start(): void {
@@ -112,14 +124,34 @@ export class DocumentSync {
 
   /** Compares with the other members. A provider with storage has read the log, and tells whether it has `found` one. */
   load(found: boolean): void {
+    if (this.#stored === undefined) this.#replica.forgetHeld();
     this.#stored = found;
-    this.#search.seek();
+    const hasUnsent = !this.#ready || this.#replica.holds;
+    const saved = hasUnsent && this.log.beginWait() && this.#hooks.saveIfLarge();
+    if (!saved) {
+      this.log.endWait();
+      return;
+    }
+    void saved.then(() => this.log.endWait());
+    if (found) this.#setSynced();
+  }
+
+  /** The member is back in the room. A provider with storage reads the log, and then calls `load`. */
+  reconnected(): void {
+    if (this.#replica.holds) this.log.beginWait();
+    this.#releaseIfDue();
+  }
+
+  /** Broadcasts the held changes. */
+  release(): void {
+    this.#replica.release(!this.log.someLackLog);
   }
 
   stop(): void {
     this.#stopped = true;
     this.#replica.stop();
-    this.#logWatch.stop();
+    this.release();
+    this.log.stop();
     this.#search.stop();
   }
 
@@ -162,6 +194,7 @@ export class DocumentSync {
   missed(member: Member | undefined): void {
     if (!member) {
       this.#ready = false;
+      this.log.beginWait();
       for (const peer of this.#peers.removeAbsent()) {
         this.#comparisons.cancel(peer);
         this.#deferred.delete(peer);
@@ -192,7 +225,7 @@ export class DocumentSync {
     const peer = this.#peers.of(member);
     if (waits) this.#comparisons.confirmOrDecline(peer);
     if (member.readOnly) return;
-    this.#logWatch.progressed();
+    this.log.progressed();
     this.#search.progressed(peer);
     if (!first || kind !== Kind.answer) return;
     if (this.#ready) this.#compareWithDeclined();
@@ -217,7 +250,7 @@ export class DocumentSync {
     // A member that is still loading responds with an update.
     if (packet.kind === Kind.update || this.#ready || this.#stopped || this.#stored === undefined) return;
     // It has pulled on meeting this member, which may have been before the log was read.
-    if (this.#stored && this.#writes) this.#plain.exchange(peer);
+    if (this.#hooks.stores && this.#writes) this.#plain.exchange(peer);
     // Only the oldest member passes on what it learns.
     this.#becomeReady(peer !== this.#peers.oldest);
   }
@@ -289,8 +322,23 @@ export class DocumentSync {
   }
 
   #sendStatus(to: Peer | undefined, flags: Partial<Status>): void {
-    const status = encodeStatus({ ready: this.#ready, stores: this.#hooks.stores, ...flags });
+    const { stores } = this.#hooks;
+    const status = encodeStatus({ ready: this.#ready, stores, slowness: stores ? this.#ownSlowness : 0, ...flags });
     if (this.#writes) this.#channel.send(Kind.status, status, to?.member, { count: this.#replica.count });
+  }
+
+  get #ownSlowness(): number {
+    this.#slowness ??= slownessOf(this.#room.progress());
+    return this.#slowness;
+  }
+
+  #resume(): void {
+    this.#releaseIfDue();
+    this.#search.seek();
+  }
+
+  #releaseIfDue(): void {
+    if (this.#replica.holds && this.#synced && !this.log.isAwaited && !this.#replica.isCutOff) this.release();
   }
 
   #retry(peer: Peer): void {
@@ -345,6 +393,7 @@ export class DocumentSync {
     const wasSynced = this.#synced;
     this.#ready = this.#synced = true;
     this.#search.stop();
+    this.#releaseIfDue();
     this.#comparisons.prefer();
     this.#compareWithDeclined();
     if (!unshared) for (const peer of this.#peers.all) peer.mayDiffer = false;
@@ -430,46 +479,12 @@ export class DocumentSync {
     if (this.#writes) this.#comparisons.sendDigest(undefined, { left });
   }
 
-  /**
-   * An entry that no member has broadcast, such as one that was saved after its author had left, reaches members
-   * without storage only if somebody passes it on. This takes up or gives up that task.
-   */
   #reviewLog(): void {
-    if (!this.#ready || this.#stopped) return;
-    if (this.#hooks.stores) this.#takeOverLog();
-    else if (this.#watchesLog) this.#logWatch.start();
-    else this.#logWatch.stop();
+    if (this.#ready && !this.#stopped) this.log.review();
   }
 
-  // The member that had the task may have left before it read as far as this one.
-  #takeOverLog(): void {
-    if (!this.#keepsLog || !this.#isFirstWithLog) return;
-    if (!this.#someLackLog) {
-      this.#keepsLog = this.#someOweStatus;
-      return;
-    }
-    this.#keepsLog = false;
+  #passOnLog(): void {
     if (!this.#peers.oldest) this.#exchangeWithPlain();
     this.#repair();
-  }
-
-  // Members without notes keep to themselves what they read from the log, and do not say whether they have `store`.
-  get #watchesLog(): boolean {
-    if (this.#peers.hub) return false;
-    const peers = this.#peers.all;
-    return peers.some(({ isPlainWriter }) => isPlainWriter) && !peers.some(({ sharesLog }) => sharesLog);
-  }
-
-  get #isFirstWithLog(): boolean {
-    return this.#ready && !this.#peers.first(({ sharesLog }) => sharesLog);
-  }
-
-  get #someLackLog(): boolean {
-    return this.#peers.all.some(({ status, owesStatus }) => !status?.stores && !owesStatus);
-  }
-
-  // A status can take seconds on a slow link. To pass the log on meanwhile would send every member a second copy.
-  get #someOweStatus(): boolean {
-    return this.#peers.all.some(({ owesStatus }) => owesStatus);
   }
 }

@@ -11,6 +11,7 @@ import { HyrouteError, messageOf } from "../../base/errors.ts";
 import { markRaw } from "../../base/frameworks.ts";
 import { badOption } from "../../base/options.ts";
 import type { Member, Room, Runtime } from "../../index.ts";
+import { CachedPosition, checkCache, type DocumentCache } from "./cached-position.ts";
 import { isolateCallbacks } from "./callbacks.ts";
 import { Changes } from "./changes.ts";
 import { type Handler, Handlers, type ProviderEvents, type ProviderStatus, tellDocument } from "./events.ts";
@@ -26,6 +27,8 @@ import { isCounted, Unsaved } from "./unsaved.ts";
 export interface ProviderOptions {
   /** An instance to share with other providers. By default the provider creates one, and destroys it. */
   awareness?: Awareness;
+  /** With `store`, the application's cache of this document. A visit then downloads only what has changed. */
+  cache?: DocumentCache | undefined;
   /** False waits for a call of `connect`. Default true. */
   connect?: boolean;
   /** As in `Runtime.join`. */
@@ -47,7 +50,7 @@ export {
   hasOwnContents as _hasOwnContents,
   preloadedContents as _preloadedContents,
 } from "./preloaded.ts";
-export type { ProviderEvents, ProviderStatus };
+export type { DocumentCache, ProviderEvents, ProviderStatus };
 export { preloadDocument };
 
 /**
@@ -77,6 +80,7 @@ export class HyrouteProvider {
   readonly #name: string;
   readonly #changes: Changes;
   readonly #unsaved: Unsaved | undefined;
+  readonly #position: CachedPosition | undefined;
   readonly #join: (signal: AbortSignal) => Promise<Room>;
   readonly #ownsAwareness: boolean;
   readonly #handlers = new Handlers();
@@ -105,14 +109,15 @@ export class HyrouteProvider {
     if (typeof runtime?.join !== "function") throw badOption("runtime", "the awaited result of connect()", runtime);
     if (typeof name !== "string" || !name) throw badOption("name", "a non-empty string", name);
     if (typeof doc?.transact !== "function") throw badOption("doc", "a Y.Doc", doc);
-    const { awareness, connect = true, directLimit, initialContent, secret, store = false, ...rest } = options;
+    const { awareness, cache, connect = true, directLimit, initialContent, secret, store = false, ...rest } = options;
     const [unknown] = Object.keys(rest);
     if (unknown)
-      throw badOption("an option", "awareness, connect, directLimit, initialContent, secret or store", unknown);
+      throw badOption("an option", "awareness, cache, connect, directLimit, initialContent, secret or store", unknown);
     if (typeof store !== "boolean") throw badOption("store", "true or false", store);
     if (!store && preloadedContents(doc)) throw badOption("store", "true for a preloaded document", store);
     if (initialContent !== undefined && (typeof initialContent !== "function" || !store))
       throw badOption("initialContent", "a function, together with store: true", initialContent);
+    checkCache(cache, store);
 
     markRaw(this);
     this.doc = doc;
@@ -123,13 +128,14 @@ export class HyrouteProvider {
     this.#name = `${name}.yjs`;
     this.#changes = new Changes(doc, this, (number) => this.#announceChanges(number));
     this.#unsaved = store ? new Unsaved(doc, this, this.#changes) : undefined;
+    this.#position = this.#unsaved && new CachedPosition(this.#name, this.#unsaved, cache);
     this.#announcedSaved = this.saved;
     this.#secret = secret;
     this.#initialContent = initialContent;
     // Without storage, only the members' acknowledgements tell that a change has arrived.
     const settings = { directLimit, persist: true, prompt: !store, greets: true };
     this.#join = (signal) => {
-      const reads = this.#unsaved && { after: this.#unsaved.position };
+      const reads = this.#unsaved && { after: this.#unsaved.stored.position };
       return runtime.join(this.#name, { ...settings, signal, secret: this.#secret, reads });
     };
     doc.on("destroy", this.destroy);
@@ -233,7 +239,9 @@ export class HyrouteProvider {
     this.#reported = 0;
     this.#connection = new AbortController();
     const { signal } = this.#connection;
-    this.#join(signal).then(
+    const restored = this.#position?.restore();
+    const joined = restored?.then(() => this.#join(signal)) ?? this.#join(signal);
+    joined.then(
       (room) => (signal.aborted ? room.leave() : this.#attach(room, signal)),
       (error: HyrouteError) => signal.aborted || this.#end(error),
     );
@@ -371,7 +379,9 @@ export class HyrouteProvider {
     connection?.abort();
     this.#disconnecting = false;
     this.#session = undefined;
+    this.#position?.save();
     this.#left = Promise.all([this.#left, session?.stop()]).then(() => {
+      this.#position?.save();
       // A later connection takes over what this one has left.
       if (this.#connection !== connection) return;
       if ((connected || this.#unsaved) && !(synced && session?.alone)) this.#reportLoss(last);

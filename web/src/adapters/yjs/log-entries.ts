@@ -2,10 +2,16 @@
 import { ContentDeleted, type Doc, findIndexSS, type GC, type Item, UpdateEncoderV1 } from "yjs";
 import { messageOf } from "../../base/errors.ts";
 import type { RoomLogItem } from "../../index.ts";
+import type { Difference } from "./id-set.ts";
 import { applyUpdate, contentKinds, isItem } from "./library.ts";
 import { type Clocks, type Range, RangeSet } from "./ranges.ts";
 
 const entrySize = 1024 * 1024;
+
+export const emptyUpdate: Uint8Array = Uint8Array.of(0, 0);
+
+/** In bytes. A smaller update costs little if it travels twice. */
+export const largeUpdate = 8 << 10;
 
 /** Applies an entry or a snapshot. If that is not possible, it returns why. */
 export function applyItem(doc: Doc, item: RoomLogItem): string | undefined {
@@ -44,10 +50,7 @@ export function hasHistory(doc: Doc): boolean {
 }
 
 /** A part of a document. */
-export interface Selection {
-  /** At most one range for each client. */
-  readonly insertions: Range[];
-  readonly deletions: RangeSet;
+export interface Selection extends Difference {
   /** The insertions that were made in this copy. */
   readonly own: Clocks;
 }

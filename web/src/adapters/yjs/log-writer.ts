@@ -2,7 +2,7 @@ import { type Timer, waitAtMost } from "../../base/async.ts";
 import { HyrouteError } from "../../base/errors.ts";
 import type { Member, Room, RoomLog } from "../../index.ts";
 import type { AwaitedEntries } from "./awaited-entries.ts";
-import { Compactor } from "./compactor.ts";
+import { Compactor, type CompactorHooks } from "./compactor.ts";
 import { isCounted, type Pending, type Unsaved } from "./unsaved.ts";
 import { lacksRoom, Upload } from "./upload.ts";
 
@@ -15,9 +15,7 @@ const longestRetry = 30_000;
 const compactionOnLeaving = 5000;
 const roundsOnLeaving = 10;
 
-export interface WriterHooks {
-  /** Resolves when `done` is true, or when a new read has reached the log's end. */
-  readBack(done: () => boolean): Promise<void>;
+export interface WriterHooks extends Pick<CompactorHooks, "rank" | "readBack"> {
   /** Resolves when a new read has reached the log's end. */
   catchUp(): Promise<void>;
   /** The node has refused an entry. */
@@ -57,7 +55,7 @@ export class LogWriter {
   #lastEntry = -Infinity;
   #stretch: number;
   #refusal: Refusal | undefined;
-  #wrote = false;
+  #hasGrown = false;
   #leaving = false;
   #halted = false;
 
@@ -68,8 +66,9 @@ export class LogWriter {
     this.#awaited = awaited;
     this.#hooks = hooks;
     this.#stretch = randomStretch(room.members);
-    this.#compactor = new Compactor(log, unsaved.doc, (error) => {
-      if (!lacksRoom(error)) this.#report(error as HyrouteError);
+    this.#compactor = new Compactor(log, unsaved, !!room.self.user, {
+      ...hooks,
+      failed: (error) => lacksRoom(error) || this.#report(error as HyrouteError),
     });
   }
 
@@ -81,7 +80,7 @@ export class LogWriter {
   /** The log has been read to its end. */
   resume(): void {
     this.#loaded = true;
-    if (!this.#room.self.readOnly) this.#compactor.watch();
+    this.#watchSize();
     this.schedule();
   }
 
@@ -89,14 +88,17 @@ export class LogWriter {
   pause(): void {
     this.#loaded = false;
     this.#cancel();
+    this.#compactor.pause();
   }
 
   /** The log has a new entry, which probably has this member's edits too. */
   sawEntry(): void {
     this.#lastEntry = performance.now();
     this.#stretch = randomStretch(this.#room.members);
+    this.#hasGrown = true;
     this.#cancel();
     this.schedule();
+    this.#watchSize();
   }
 
   /** Plans the next append, if there is something to save. */
@@ -130,7 +132,7 @@ export class LogWriter {
       await (this.#loaded ? this.#save() : this.#hooks.catchUp());
       if (this.#refusal?.error && this.#refusal !== earlier) return;
     }
-    if (this.#wrote && !this.#halted) await waitAtMost(compactionOnLeaving, this.#compactor.finish());
+    if (this.#hasGrown && !this.#halted) await waitAtMost(compactionOnLeaving, this.#compactor.finish());
   }
 
   /** From now on, only `handOver` saves. */
@@ -221,10 +223,13 @@ export class LogWriter {
       if (sent.length > 0) await upload.store(sent);
       this.#refusal &&= { ...this.#refusal, error: undefined };
     }
-    this.#wrote ||= upload.bytes > 0;
     const awaited = new Set(sent);
     await this.#hooks.readBack(() => !unsaved.pending.some((one) => awaited.has(one)));
-    this.#compactor.watch();
+  }
+
+  #watchSize(): void {
+    if (this.#loaded && !this.#room.self.readOnly) this.#compactor.watch();
+    else this.#compactor.pause();
   }
 
   #upload(): Upload {

@@ -14,6 +14,8 @@ export interface Note {
   readonly want?: "status" | "digest" | "updates" | "rest" | "nothing";
   /** The sender will say whether it wants the rest of a large answer. */
   readonly confirms?: boolean;
+  /** The sender follows the log, so a large answer may leave out what the log has. */
+  readonly stores?: boolean;
   /** The parts of the digest that a request is about; all if it is missing. */
   readonly buckets?: number[];
   /** In a request, all that the sender has in those buckets. In an answer, the clients of which it may lack something. */

@@ -10,13 +10,33 @@ const marker = 0x70617931;
 // The node spreads smaller amounts, and those of further users, over all who have paid.
 const minBytes = 256;
 const maxUsers = 200;
+// In milliseconds. Counting takes as long as applying, so a document is shown first.
+const countingDelay = 100;
 
 /** A user has stored so many bytes of a Yjs client's insertions. */
-type Share = [client: number, user: string, bytes: number];
+export type Share = [client: number, user: string, bytes: number];
 
 /** Assigns each Yjs client to the user who has stored the most of its insertions. */
 export class Payers {
   readonly #bytes = new Map<number, Map<string, number>>();
+  readonly #uncounted: RoomLogItem[] = [];
+
+  constructor(shares: Share[] = []) {
+    for (const share of shares) this.#add(...share);
+  }
+
+  /** What the constructor takes. */
+  get all(): Share[] {
+    this.#count();
+    return [...this.#bytes].flatMap(([client, users]) => [...users].map((user): Share => [client, ...user]));
+  }
+
+  /** Like `addItem`, but it does the work later. */
+  addItemLater(item: RoomLogItem): void {
+    if (item.type === "entry" && !item.user) return;
+    if (this.#uncounted.length === 0) setTimeout(() => this.#count(), countingDelay);
+    this.#uncounted.push(item);
+  }
 
   /** Counts an item that is a Yjs update. */
   addItem(item: RoomLogItem): void {
@@ -51,12 +71,17 @@ export class Payers {
     return concat([snapshot, list, new Uint8Array(end.buffer)]);
   }
 
+  #count(): void {
+    for (const item of this.#uncounted.splice(0)) this.addItem(item);
+  }
+
   #add(client: number, user: string, bytes: number): void {
     const users = this.#bytes.get(client) ?? new Map<string, number>();
     this.#bytes.set(client, users.set(user, (users.get(user) ?? 0) + bytes));
   }
 
   #shares(doc: Doc, clocks: Clocks): Share[] {
+    this.#count();
     return [...this.#bytes].flatMap(([client, users]): Share[] => {
       const [user] = [...users].reduce((most, other) => (other[1] > most[1] ? other : most));
       const bytes = sizeOfRanges(doc, [{ client, start: 0, end: clocks.get(client) ?? 0 }]);

@@ -120,6 +120,18 @@ export class Peers {
     return undefined;
   }
 
+  /** How many members compact the log before this one: those with a faster uplink, and older ones with an equal one. */
+  rank(slowness: number): number {
+    const { members, self } = this.#room;
+    const place = members.findIndex(({ id }) => id === self.id);
+    const isBefore = ({ id }: Member, index: number): boolean => {
+      const peer = this.#byId.get(id);
+      const other = peer?.sharesLog && peer.status!.slowness;
+      return !!other && (other < slowness || (other === slowness && index < place));
+    };
+    return members.filter(isBefore).length;
+  }
+
   of(member: Member): Peer {
     const peer = this.#byId.get(member.id) ?? new Peer(member);
     this.#byId.set(member.id, peer);

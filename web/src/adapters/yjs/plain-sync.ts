@@ -1,10 +1,9 @@
 import { type Doc, encodeStateAsUpdate, encodeStateVector } from "yjs";
 import type { Room } from "../../index.ts";
 import { type Channel, Kind, type Packet } from "./channel.ts";
+import { emptyUpdate } from "./log-entries.ts";
 import type { Peer, Peers } from "./peers.ts";
 import { preloadedContents } from "./preloaded.ts";
-
-const emptyUpdate = Uint8Array.of(0, 0);
 
 export interface PlainHooks {
   isSynced(): boolean;

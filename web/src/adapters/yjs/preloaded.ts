@@ -4,13 +4,20 @@ import { Doc, encodeStateAsUpdate } from "yjs";
 import { HyrouteError } from "../../base/errors.ts";
 import { badOption } from "../../base/options.ts";
 import type { RoomLogItem } from "../../index.ts";
-import { fromBase64, itemsOf, type LogPage } from "../log-page.ts";
+import { fromBase64, itemsOf, type LogPage, type PageItem } from "../log-page.ts";
 import { hasHadProvider, transactRemotely } from "./callbacks.ts";
-import { type Contents, contentsOfDocument, contentsOfUpdate } from "./contents.ts";
+import { type Contents, contentsOfDocument, contentsOfUpdate, holdsBack } from "./contents.ts";
 import { applyUpdate } from "./library.ts";
+import { indexOf, LogState } from "./log-state.ts";
 import { type Range, RangeSet } from "./ranges.ts";
 
-const unverified = new WeakMap<Doc, Contents>();
+interface Preloaded {
+  readonly contents: Contents;
+  /** Set if the contents are the whole log up to there. */
+  readonly position: string | undefined;
+}
+
+const unverified = new WeakMap<Doc, Preloaded>();
 
 /**
  * Fills a new document with what a server has read from its log, so that a page can show and edit it before `connect`
@@ -23,28 +30,48 @@ export function preloadDocument(doc: Doc, preloaded: LogPage): void {
     throw new HyrouteError("bad-option", "preloadDocument needs an empty document that has no provider yet");
   const items = itemsOf(preloaded);
   transactRemotely(doc, preloadDocument, () => {
+    let isWhole = hasNoHole(items);
     for (const { bytes } of items) {
       try {
         applyUpdate(doc, fromBase64(bytes ?? ""));
       } catch (cause) {
         // Any writer can store such an item, and a provider skips it too.
         console.warn("hyroute: a preloaded item is no Yjs update", cause);
+        isWhole = false;
       }
     }
+    const position = isWhole && !holdsBack(doc) ? items.at(-1)?.position : undefined;
     // Within the transaction, because an observer may edit the document.
-    if (doc.store.clients.size > 0) unverified.set(doc, contentsOfDocument(doc));
+    if (doc.store.clients.size > 0) unverified.set(doc, { contents: contentsOfDocument(doc), position });
   });
+}
+
+/** Whether items begin at the start of a log, and leave none out. */
+function hasNoHole(items: readonly PageItem[]): boolean {
+  const before = items[0]?.type === "snapshot" ? indexOf(items[0].position) - 1 : 0;
+  return items.every(({ position }, i) => indexOf(position) === before + i + 1);
+}
+
+/** The encoded `LogState` of the preloaded content, if that has a position. */
+export function preloadedState(doc: Doc): string | undefined {
+  const preloaded = unverified.get(doc);
+  if (!preloaded?.position) return undefined;
+  const state = new LogState();
+  state.position = preloaded.position;
+  state.ids.add(preloaded.contents);
+  state.payers = undefined;
+  return state.encode();
 }
 
 /** What was preloaded into a document, until a provider has found it in the log. */
 export function preloadedContents(doc: Doc): Contents | undefined {
-  return unverified.get(doc);
+  return unverified.get(doc)?.contents;
 }
 
 /** What a document has besides its `preloadedContents`. */
 export function ownContents(doc: Doc): Contents {
   const all = contentsOfDocument(doc);
-  const preloaded = unverified.get(doc);
+  const preloaded = preloadedContents(doc);
   if (!preloaded) return all;
   return {
     insertions: beyond(all.insertions, preloaded.insertions),
@@ -68,13 +95,19 @@ export function copyDocument(original: Doc): Doc {
 }
 
 /**
- * Takes all items of a room's log, and returns an error if they lack any preloaded content. It compares Yjs's IDs,
- * which outlast edits and compactions. A position would not outlast a compaction that rewrites the log.
+ * Returns an error if a room's log lacks any preloaded content. `stored` is what it has before `items`. It compares
+ * Yjs's IDs, which outlast edits and compactions. A position would not outlast a compaction that rewrites the log.
  */
-export function verifyPreloaded(doc: Doc, items: readonly RoomLogItem[], room: string): HyrouteError | undefined {
-  const preloaded = unverified.get(doc);
+export function verifyPreloaded(
+  doc: Doc,
+  stored: LogState,
+  items: readonly RoomLogItem[],
+  room: string,
+): HyrouteError | undefined {
+  const preloaded = preloadedContents(doc);
   if (!preloaded) return undefined;
-  if (beyond(preloaded.insertions, items.flatMap(insertionsOf)).length > 0) {
+  const known = [...stored.ids.insertions.ranges, ...items.flatMap(insertionsOf)];
+  if (beyond(preloaded.insertions, known).length > 0) {
     const text = `the log of the room ${room} no longer has the preloaded content; open it with a new Y.Doc`;
     return new HyrouteError("refused", text, { reason: "log-lost" });
   }

@@ -21,6 +21,10 @@ export class RangeSet {
     for (const range of ranges) this.add(range);
   }
 
+  get ranges(): Range[] {
+    return [...this.clients.values()].flat();
+  }
+
   add({ client, start, end }: Range): void {
     const list = this.clients.get(client) ?? [];
     this.clients.set(client, list);

@@ -1,11 +1,10 @@
 import type { Doc } from "yjs";
 import { HyrouteError } from "../../base/errors.ts";
 import type { RoomLog } from "../../index.ts";
-import { historyOf } from "./log-entries.ts";
+import { emptyUpdate, historyOf } from "./log-entries.ts";
 import { makeSnapshot, readAll } from "./snapshot.ts";
 
 const attempts = 10;
-const emptyUpdate = Uint8Array.of(0, 0);
 
 /**
  * Replaces a log by one snapshot under another secret. The node switches when it has stored all of that, and only if

@@ -1,5 +1,5 @@
 import type { Awareness } from "y-protocols/awareness";
-import type { Doc } from "yjs";
+import { type Doc, encodeStateAsUpdate } from "yjs";
 import { HyrouteError, messageOf } from "../../base/errors.ts";
 import type { Room, RoomMessage } from "../../index.ts";
 import { AwarenessSync } from "./awareness-sync.ts";
@@ -8,6 +8,7 @@ import type { Changes } from "./changes.ts";
 import { Channel, Kind, type Packet } from "./channel.ts";
 import { Delivery } from "./delivery.ts";
 import { DocumentSync } from "./document-sync.ts";
+import { encodeRanges } from "./log-entries.ts";
 import { decodeStatus } from "./status.ts";
 import { Storage, type StorageHooks } from "./storage.ts";
 import type { Unsaved } from "./unsaved.ts";
@@ -51,7 +52,11 @@ export class Session {
     this.room = room;
     this.#hooks = hooks;
     this.#channel = new Channel(room, (error) => hooks.failed(error as HyrouteError));
-    this.#delivery = new Delivery(room, this.#channel, provider.doc, changes, !unsaved);
+    this.#delivery = new Delivery(room, this.#channel, provider.doc, changes, {
+      confirms: !unsaved,
+      holds: () => this.#document.holds,
+      whole: () => this.#encodeForOthers(provider.doc, unsaved),
+    });
     this.#awareness = new AwarenessSync(room, this.#channel, provider.awareness, provider, hooks.sharesAwareness);
     this.#document = new DocumentSync(room, this.#channel, provider.doc, provider, {
       stores: !!unsaved,
@@ -64,6 +69,8 @@ export class Session {
       answered: (member) => this.#delivery.answered(member),
       unanswered: (member) => this.#delivery.forget(member),
       saves: (update) => !!this.storage?.promises(update),
+      stored: () => this.storage?.stored,
+      saveIfLarge: () => this.storage?.saveIfLarge(),
       sent: () => this.#delivery.watch(),
     });
     this.storage =
@@ -71,12 +78,14 @@ export class Session {
       new Storage(room, unsaved, {
         initialContent: hooks.initialContent,
         loaded: (found) => this.#document.load(found),
-        othersStore: () => this.#document.othersStore,
+        othersStore: () => this.#document.log.othersStore,
+        rank: () => this.#document.rank,
         withdrawPromises: () => this.#document.withdrawPromises(),
         failed: hooks.failed,
         unusable: hooks.closed,
       });
     room.beforeLeave = async () => {
+      this.#document.release();
       await Promise.all([this.#delivery.handOver(), this.storage?.handOver()]);
     };
     this.#subscriptions = this.#subscribe(room);
@@ -108,6 +117,13 @@ export class Session {
     this.#awareness.stop();
     await Promise.all(done);
     this.storage?.halt();
+  }
+
+  /** The document, or for members that follow the log, only what that lacks. */
+  #encodeForOthers(doc: Doc, unsaved: Unsaved | undefined): Uint8Array {
+    if (!unsaved || this.#document.log.someLackLog) return encodeStateAsUpdate(doc);
+    const { insertions, deletions } = unsaved.select(unsaved.pending);
+    return encodeRanges(doc, insertions, deletions);
   }
 
   #subscribe(room: Room): (() => void)[] {
@@ -143,8 +159,11 @@ export class Session {
 
   #changed(): void {
     if (this.room.status === "closed") return;
-    // The node may have restarted with less than it had confirmed.
-    if (!this.#connected && this.room.status === "joined") this.storage?.refresh();
+    if (!this.#connected && this.room.status === "joined") {
+      this.#document.reconnected();
+      // The node may have restarted with less than it had confirmed.
+      this.storage?.refresh();
+    }
     this.#connected = this.room.status === "joined";
     if (this.room.self.readOnly) this.#delivery.forget();
     this.storage?.schedule();

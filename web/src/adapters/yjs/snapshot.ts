@@ -29,7 +29,7 @@ export async function readAll(log: RoomLog): Promise<RoomLogItem[]> {
 }
 
 /**
- * Makes a snapshot from the log, not from this member's copy, so that competing snapshots lose nothing. One with an
+ * Makes a snapshot from the log, and with nothing unsaved, so that competing snapshots lose nothing. One with an
  * addition must be stored as a rewrite: members that have read the log would never get its changes otherwise.
  * Unreadable entries are dropped, since every reader has reported them.
  */

@@ -6,6 +6,9 @@ import { StallTimer } from "./stall-timer.ts";
 
 // How long a newcomer waits for progress before it asks one more member. The time doubles with each of them.
 const firstAnswerTimeout = 3000;
+// A member greets a newcomer at once. One that has not after this time and so many round trips may be asleep.
+const greetingTime = 500;
+const greetingRoundTrips = 4;
 
 export interface SearchHooks {
   /** Whether this member waits for a source. */
@@ -28,6 +31,9 @@ export class SourceSearch {
   // At most one runs: the wait for an answer, or for older members to return.
   #answerTimer: StallTimer | undefined;
   #returnTimer: Timer | undefined;
+  // Ends the wait for an answer early, if the node had the document.
+  #greetingTimer: Timer | undefined;
+  #awaitsGreetingSince: number | undefined = performance.now();
 
   constructor(room: Room, peers: Peers, comparisons: Comparisons, hooks: SearchHooks) {
     this.#room = room;
@@ -46,6 +52,7 @@ export class SourceSearch {
     if (source) {
       if (!asked) this.#hooks.compare(source);
       this.#answerTimer = new StallTimer(this.#room, timeout, () => this.#askAnother(timeout));
+      this.#awaitGreeting(source);
       return;
     }
     // An older member may still be reconnecting to a restarted node.
@@ -63,6 +70,19 @@ export class SourceSearch {
     this.#answerTimer?.stop();
     this.#answerTimer = undefined;
     clearTimeout(this.#returnTimer);
+    clearTimeout(this.#greetingTimer);
+  }
+
+  // If the source is only slow, its unsaved edits come a little after `synced`.
+  #awaitGreeting(source: Peer): void {
+    const since = this.#awaitsGreetingSince;
+    this.#awaitsGreetingSince = undefined;
+    if (since === undefined || !this.#hooks.isStored()) return;
+    const due = since + greetingTime + greetingRoundTrips * this.#room.progress().roundTrip;
+    const check = (): void => {
+      if (source.usesNotes === undefined) this.#askAnother(firstAnswerTimeout);
+    };
+    this.#greetingTimer = setTimeout(check, Math.max(0, due - performance.now()));
   }
 
   #askAnother(timeout: number): void {

@@ -4,7 +4,8 @@ import { slowestRate } from "../../base/backlog.ts";
 import type { HyrouteError } from "../../base/errors.ts";
 import type { Member, Room, RoomLog, RoomLogItem } from "../../index.ts";
 import { AwaitedEntries } from "./awaited-entries.ts";
-import { isEssential } from "./log-entries.ts";
+import type { IdSet } from "./id-set.ts";
+import { encodeRanges, isEssential, largeUpdate } from "./log-entries.ts";
 import { LogWriter } from "./log-writer.ts";
 import { verifyPreloaded } from "./preloaded.ts";
 import { damaged } from "./snapshot.ts";
@@ -16,8 +17,6 @@ const readBackTime = 5000;
 // On a long link, entries wait for their session's window to grow, while the socket shows no backlog. They get so many
 // round trips, and the time that the slowest link would need for them.
 const readBackRoundTrips = 16;
-// In bytes. A smaller update costs little if another member stores it too.
-const largeUpdate = 8 << 10;
 const finalReasons = /^(?:log-damaged|log-deleted|wrong-secret)$/;
 
 export interface StorageHooks {
@@ -27,6 +26,8 @@ export interface StorageHooks {
   loaded(found: boolean): void;
   /** Whether another member would store any edit before this one has to. */
   othersStore(): boolean;
+  /** How many members would compact the log before this one. */
+  rank(): number;
   /** The node has refused an entry, so the others must not wait for it. */
   withdrawPromises(): void;
   failed(error: HyrouteError): void;
@@ -65,6 +66,12 @@ export class Storage {
     this.awaited = new AwaitedEntries(room, unsaved, hooks.othersStore);
   }
 
+  /** What the log has. Undefined while the log may have lost some of that. */
+  get stored(): IdSet | undefined {
+    const isCurrent = !this.#loading && !this.#halted && this.#caughtUp === this.#begun;
+    return isCurrent ? this.#unsaved.stored.ids : undefined;
+  }
+
   start(): void {
     this.#opening = this.#open().catch((error) => this.#fail(error));
   }
@@ -94,6 +101,15 @@ export class Storage {
     const promises = update.length > largeUpdate && !!this.#writer?.willSave;
     this.#promised ||= promises;
     return promises;
+  }
+
+  /** If much is unsaved, as after a time offline, it saves at once, and resolves when that has ended either way. */
+  saveIfLarge(): Promise<void> | undefined {
+    const unsaved = this.#unsaved;
+    if (!unsaved.firstCounted || !this.#writer?.willSave || this.#room.self.readOnly) return undefined;
+    const { insertions, deletions } = unsaved.select(unsaved.needed());
+    if (encodeRanges(unsaved.doc, insertions, deletions).length <= largeUpdate) return undefined;
+    return unsaved.wait().catch(() => undefined);
   }
 
   /** There is more to save, somebody waits for it, or the member's `readOnly` has changed. */
@@ -130,6 +146,7 @@ export class Storage {
     this.#writer = new LogWriter(this.#room, log, this.#unsaved, this.awaited, {
       readBack: (done) => this.#readBack(done),
       catchUp: () => this.#catchUp(),
+      rank: this.#hooks.rank,
       refused: () => this.#withdrawPromises(),
       failed: (error) => (finalReasons.test(error.reason ?? "") ? this.#fail(error) : this.#hooks.failed(error)),
     });
@@ -191,22 +208,28 @@ export class Storage {
 
   /** A snapshot that no provider has made may lack what this member has read, and a newcomer would get only that. */
   #hasSkippedSnapshot(): boolean {
-    const [unsaved, id] = [this.#unsaved, this.log!.uncheckedSnapshot];
-    if (!unsaved.position) unsaved.checkedSnapshot = id;
-    return id !== 0 && id !== unsaved.checkedSnapshot;
+    const { stored } = this.#unsaved;
+    const id = this.log!.uncheckedSnapshot;
+    if (!stored.position) stored.checkedSnapshot = id;
+    return id !== 0 && id !== stored.checkedSnapshot;
+  }
+
+  /** Only the whole log tells whether a cached or preloaded copy has what was erased since. */
+  #mayHaveErased(items: RoomLogItem[]): boolean {
+    return this.#unsaved.unconfirmed && items.some(({ type }) => type === "erased" || type === "gap");
   }
 
   async #follow(number: number, signal: AbortSignal): Promise<void> {
     let current = false;
     const items: RoomLogItem[] = [];
-    for await (const item of this.log!.read({ after: this.#unsaved.position, signal })) {
+    for await (const item of this.log!.read({ after: this.#unsaved.stored.position, signal })) {
       if (signal.aborted) return;
       items.push(item);
       // The application sees what was stored as one change.
       current ||= item.type === "current";
       if (!current) continue;
-      if (this.#hasSkippedSnapshot()) return this.#readAnew();
-      const outdated = verifyPreloaded(this.#unsaved.doc, items, this.#room.name);
+      if (this.#hasSkippedSnapshot() || this.#mayHaveErased(items)) return this.#readAnew();
+      const outdated = verifyPreloaded(this.#unsaved.doc, this.#unsaved.stored, items, this.#room.name);
       if (outdated) return this.#fail(outdated);
       this.#readBytes = this.log!.info.entryBytes;
       this.#apply(items.splice(0));
@@ -250,7 +273,7 @@ export class Storage {
     if (items.some(({ type }) => type !== "current")) {
       unsaved.apply(items, (item, why) => {
         error ??= damaged(why, `the log of the room ${this.#room.name}`);
-        fatal ||= isEssential(item, item === items[0] && !unsaved.position);
+        fatal ||= isEssential(item, item === items[0] && !unsaved.stored.position);
       });
     }
     if (error && (fatal || (this.#loading && unsaved.doc.store.clients.size === 0))) throw error;

@@ -7,7 +7,7 @@ import {
   type Transaction,
 } from "yjs";
 import { rangesOf } from "./contents.ts";
-import { encodeRanges } from "./log-entries.ts";
+import type { Difference } from "./id-set.ts";
 import type { ClientState, Note } from "./note.ts";
 import { type Range, RangeSet } from "./ranges.ts";
 
@@ -21,12 +21,10 @@ const bytesPerBucket = 4;
 export class Summary {
   /** A hash for each bucket of Yjs clients. */
   readonly digest = new Uint8Array(bucketCount * bytesPerBucket);
-  readonly #doc: Doc;
   readonly #deleted: Transaction["deleteSet"]["clients"];
   readonly #states = new Map<number, ClientState>();
 
   constructor(doc: Doc) {
-    this.#doc = doc;
     this.#deleted = createDeleteSetFromStructStore(doc.store).clients;
     const view = viewOf(this.digest);
     for (const client of doc.store.clients.keys()) {
@@ -53,7 +51,7 @@ export class Summary {
   }
 
   /** Returns what the sender of a request lacks, and this document's state of the clients where it may have more. */
-  answer({ buckets, clients = [] }: Note): { update: Uint8Array; clients: ClientState[] } {
+  answer({ buckets, clients = [] }: Note): { lacking: Difference; clients: ClientState[] } {
     const theirs = new Map(clients.map((state) => [state[0], state]));
     const insertions: Range[] = [];
     const deletions = new RangeSet();
@@ -66,11 +64,11 @@ export class Summary {
       const own = this.#stateOf(client);
       return own[1] < clock || own[2] !== hash ? [own] : [];
     });
-    return { update: encodeRanges(this.#doc, insertions, deletions), clients: behind };
+    return { lacking: { insertions, deletions }, clients: behind };
   }
 
-  /** Returns what the sender of an answer lacks, if anything. The summary must be from before applying that answer. */
-  remainder(clients: ClientState[], answer: Uint8Array): { insertions: Range[]; deletions: RangeSet } | undefined {
+  /** Returns what the sender of an answer lacks. The summary must be from before applying that answer. */
+  remainder(clients: ClientState[], answer: Uint8Array): Difference {
     const known = new RangeSet(rangesOf(decodeUpdate(answer).ds));
     const insertions: Range[] = [];
     const deletions = new RangeSet();
@@ -80,7 +78,7 @@ export class Summary {
       if (hash === theirHash) continue;
       for (const range of this.#deletionsOf(client)) if (!known.has(range)) deletions.add(range);
     }
-    return insertions.length + deletions.clients.size > 0 ? { insertions, deletions } : undefined;
+    return { insertions, deletions };
   }
 
   #stateOf(client: number): ClientState {

@@ -3,12 +3,23 @@ import { type Deferred, deferred } from "../../base/async.ts";
 import type { RoomLogItem } from "../../index.ts";
 import { transactRemotely } from "./callbacks.ts";
 import type { Changes } from "./changes.ts";
-import { type Contents, contentsOfTransaction, contentsOfUpdate, dependenciesOf } from "./contents.ts";
+import {
+  type Contents,
+  collectedIn,
+  contentsOfTransaction,
+  contentsOfUpdate,
+  dependenciesOf,
+  holdsBack,
+} from "./contents.ts";
 import { applyItem, type Selection } from "./log-entries.ts";
+import { LogState } from "./log-state.ts";
 import { hasOwnContents, ownContents, preloadedContents } from "./preloaded.ts";
-import { type Clocks, RangeSet, raise } from "./ranges.ts";
+import { type Clocks, type Range, type RangeSet, raise } from "./ranges.ts";
 
-/** A transaction that the log is not known to have. */
+// Beyond so many, as in a long time offline, an edit shares the record of the one before it.
+const maxSeparate = 256;
+
+/** One or more transactions that the log is not known to have. */
 export interface Pending extends Contents {
   /** Ascends with time. It is 0 for what a lost log had. */
   readonly serial: number;
@@ -33,14 +44,16 @@ export function isCounted({ change, optional }: Pending): boolean {
  * Tracks what a document has and its log lacks, across all memberships of a provider. That includes the edits of other
  * members: their author may never store them, and without them a later edit cannot be applied.
  *
- * Only what was read from the log counts as saved, never what the node has confirmed. So `position` covers all of it,
+ * Only what was read from the log counts as saved, never what the node has confirmed. So the position covers all of it,
  * and the node refuses that position if a backup or a deletion has taken any of it away.
  */
 export class Unsaved {
-  /** How far the log has been read. */
-  position: string | undefined;
-  /** The `uncheckedSnapshot` of the log when it was last read from the start. */
-  checkedSnapshot = 0;
+  /** What has been read from the log. It is replaced when the log must be read anew. */
+  stored = new LogState();
+  /** The node has yet to accept the position, which is from an earlier provider. */
+  unconfirmed = false;
+  /** Called when the log has been read further. */
+  advanced: (() => void) | undefined;
   /** Who reads the log. An earlier membership may still be saving when the next one begins. */
   reader: { halt(): void; schedule(): void } | undefined;
   /** When something was last deleted, by `performance.now`. */
@@ -50,16 +63,17 @@ export class Unsaved {
   readonly own: Clocks = new Map();
   readonly #origin: unknown;
   readonly #changes: Changes;
-  #insertions = new RangeSet();
-  #deletions = new RangeSet();
   #pending: Pending[] = [];
   #firstCounted: Pending | undefined;
   #serial = 0;
+  /** Somebody is saving or awaiting the transactions up to this serial number, so their records must not grow. */
+  #fixed = 0;
   #changed = false;
   /** By the serial number of the last transaction that they wait for. */
   readonly #waiting = new Map<number, Deferred<void>>();
   /** A transaction that has nothing but what the log has. */
   #fromLog: Transaction | undefined;
+  #recording: RoomLogItem[] | undefined;
 
   /** `changes` must have been made first, so that it counts a change before this object sees it. */
   constructor(doc: Doc, origin: unknown, changes: Changes) {
@@ -96,6 +110,7 @@ export class Unsaved {
   wait(): Promise<void> {
     const saved = this.#waiting.get(this.#serial) ?? deferred();
     this.#waiting.set(this.#serial, saved);
+    this.#fixed = this.#serial;
     this.#announce();
     this.reader?.schedule();
     return saved.promise;
@@ -130,49 +145,57 @@ export class Unsaved {
 
   /** What the log lacks of some transactions. */
   select(transactions: readonly Pending[]): Selection {
-    const [starts, ends]: [Clocks, Clocks] = [new Map(), new Map()];
-    const deletions = new RangeSet();
-    for (const pending of transactions) {
-      for (const { client, start, end } of pending.insertions) {
-        starts.set(client, Math.min(start, starts.get(client) ?? start));
-        raise(ends, client, end);
-      }
-      for (const range of pending.deletions) if (!this.#deletions.has(range)) deletions.add(range);
-    }
-    const insertions = [...ends].map(([client, end]) => {
-      return { client, start: this.#insertions.firstMissing(client, starts.get(client)!), end };
-    });
-    return { insertions, deletions, own: this.own };
+    this.#fixed = this.#serial;
+    return { ...this.stored.ids.lacks(transactions), own: this.own };
+  }
+
+  /** Has the log read from a later position than its start. The document must have all that `state` lists. */
+  adopt(state: LogState): void {
+    this.stored = state;
+    this.unconfirmed = true;
+  }
+
+  /** Adds the items that are read from now on to a list, until the result is called. */
+  record(items: RoomLogItem[]): () => void {
+    this.#recording = items;
+    return () => {
+      if (this.#recording === items) this.#recording = undefined;
+    };
   }
 
   /** Applies items of the log in one transaction, and calls `unreadable` for each that it cannot apply. */
   apply(items: RoomLogItem[], unreadable: (item: RoomLogItem, why: string) => void): void {
-    const { doc } = this;
-    // Decoding takes as long as applying, and is needed only to find what the document had already.
-    const hadPending = this.#pending.length > 0 || !!doc.store.pendingStructs || !!doc.store.pendingDs;
+    const { doc, stored } = this;
+    const hadPending = this.#pending.length > 0 || holdsBack(doc);
     const updates: Uint8Array[] = [];
     const applyAll = (transaction: Transaction): void => {
-      if (!doc.store.pendingStructs && !doc.store.pendingDs) this.#fromLog = transaction;
+      if (!holdsBack(doc)) this.#fromLog = transaction;
       for (const item of items) {
         const why = applyItem(doc, item);
+        this.#recording?.push(item);
         if (why) unreadable(item, why);
-        else if (hadPending && "value" in item) updates.push(item.value);
+        if (why || !("value" in item)) continue;
+        updates.push(item.value);
+        stored.payers?.addItemLater(item);
       }
     };
     transactRemotely(doc, this.#origin, applyAll);
     this.#fromLog = undefined;
-    for (const update of updates) this.#add(contentsOfUpdate(update));
+    // Decoding takes as long as applying, and is needed only for what the transaction does not show.
+    if (hadPending || holdsBack(doc)) for (const update of updates) stored.ids.add(contentsOfUpdate(update));
   }
 
   /** Notes that the log is usable up to a position, with all that was applied. */
   reached(position: string): void {
-    this.position = position;
+    this.stored.position = position;
+    this.unconfirmed = false;
+    this.advanced?.();
     // By client, the first clock that a reader of the log could not apply.
     const missing: Clocks = new Map();
     this.#pending = this.#pending.filter((pending) => {
       const { insertions, dependencies } = pending;
-      if (this.#has(pending) && [...dependencies].every(([client, end]) => end <= (missing.get(client) ?? end)))
-        return false;
+      const hasBasis = [...dependencies].every(([client, end]) => end <= (missing.get(client) ?? end));
+      if (hasBasis && this.stored.ids.has(pending)) return false;
       for (const { client, start } of insertions) missing.set(client, Math.min(start, missing.get(client) ?? start));
       return true;
     });
@@ -182,16 +205,18 @@ export class Unsaved {
 
   /** Notes that the log must be read anew. For a member that `writes`, what it had then counts as a change. */
   lost(writes: boolean): void {
-    const inDocument = ({ clients }: RangeSet): Contents["insertions"] =>
-      [...clients.values()].flat().flatMap((range) => {
+    const inDocument = ({ ranges }: RangeSet): Range[] =>
+      ranges.flatMap((range) => {
         const end = Math.min(range.end, getState(this.doc.store, range.client));
         return range.start < end ? { ...range, end } : [];
       });
-    const [insertions, deletions] = [inDocument(this.#insertions), inDocument(this.#deletions)];
-    this.position = undefined;
-    this.#insertions = new RangeSet();
-    this.#deletions = new RangeSet();
-    if (insertions.length + deletions.length === 0) return;
+    const insertions = inDocument(this.stored.ids.insertions);
+    const deletions = inDocument(this.stored.ids.deletions);
+    // Then all that the document has is still pending.
+    const wasUnconfirmed = this.unconfirmed;
+    this.stored = new LogState();
+    this.unconfirmed = false;
+    if (wasUnconfirmed || insertions.length + deletions.length === 0) return;
     const own = this.#changed;
     const change = writes || own ? this.#changes.add() : Infinity;
     const fixed = { serial: 0, edit: false, optional: false, time: performance.now() };
@@ -207,7 +232,8 @@ export class Unsaved {
   readonly #updated = (_update: Uint8Array, origin: unknown, _doc: Doc, transaction: Transaction): void => {
     const contents = contentsOfTransaction(transaction);
     if (transaction === this.#fromLog) {
-      this.#add(contents);
+      this.stored.ids.add(contents);
+      this.stored.ids.add({ insertions: [], deletions: collectedIn(this.doc, contents.insertions) });
       return;
     }
     const own = this.#changes.counts(transaction);
@@ -225,8 +251,13 @@ export class Unsaved {
     const change = own ? this.#changes.last : Infinity;
     const serial = ++this.#serial;
     const pending = { insertions, deletions, own, edit, optional, serial, dependencies, change, time };
-    this.#pending.push(pending);
-    if (isCounted(pending)) this.#firstCounted ??= pending;
+    const previous = this.#pending.at(-1)!;
+    if (edit && this.#pending.length >= maxSeparate && previous.edit && previous.serial > this.#fixed) {
+      extend(previous, pending);
+    } else {
+      this.#pending.push(pending);
+      if (isCounted(pending)) this.#firstCounted ??= pending;
+    }
     if (deletions.length > 0) this.deletedAt = time;
     if (!own) return;
     this.#changed = true;
@@ -242,15 +273,18 @@ export class Unsaved {
     }
     this.#changes.delivered(required.reduce((last, { change }) => Math.min(last, change - 1), this.#changes.last));
   }
+}
 
-  #add({ insertions, deletions }: Contents): void {
-    for (const range of insertions) this.#insertions.add(range);
-    for (const range of deletions) this.#deletions.add(range);
-  }
+/** Adds a later transaction to a record. Typing then adds no range, because it continues the previous one. */
+function extend(record: Pending, { insertions, deletions, dependencies }: Pending): void {
+  for (const range of insertions) append(record.insertions, range);
+  for (const range of deletions) append(record.deletions, range);
+  for (const [client, clock] of dependencies) raise(record.dependencies, client, clock);
+}
 
-  #has({ insertions, deletions }: Contents): boolean {
-    return (
-      insertions.every((range) => this.#insertions.has(range)) && deletions.every((range) => this.#deletions.has(range))
-    );
-  }
+function append(ranges: Range[], range: Range): void {
+  const last = ranges.at(-1);
+  if (last?.client === range.client && last.end === range.start)
+    ranges[ranges.length - 1] = { ...last, end: range.end };
+  else ranges.push(range);
 }

@@ -15,8 +15,6 @@ export function lacksRoom(error: unknown): boolean {
 
 /** One attempt to get transactions into a log. Deleted content never stands in its way. */
 export class Upload {
-  /** How much was sent. */
-  bytes = 0;
   readonly #room: Room;
   readonly #log: RoomLog;
   readonly #unsaved: Unsaved;
@@ -60,7 +58,6 @@ export class Upload {
     for (const { update, own } of entries) {
       await this.#log.appendWith(update, { own });
       this.#items = undefined;
-      this.bytes += update.length;
     }
   }
 
@@ -87,6 +84,5 @@ export class Upload {
     if (value.length > Math.max(maxBytes, snapshotBytes + entryBytes)) throw refusal;
     if (!(await this.#log.snapshotWith(position, value, { ...terms, rewrite: true })))
       throw new HyrouteError("refused", "another member has compacted the log first", { reason: "log-lost" });
-    this.bytes += value.length;
   }
 }

@@ -99,6 +99,11 @@ export class Publisher {
     return this.#log.messages;
   }
 
+  /** How many messages no recipient is known to have. */
+  get unreached(): number {
+    return this.#log.unreachedMessages;
+  }
+
   /** The number of the latest batch, unless senders are waiting with more. */
   get last(): number | undefined {
     return this.#log.unreached <= sendWindow / 8 ? this.#log.last : undefined;

@@ -243,7 +243,12 @@ class JoinedRoom implements Room {
 
   progress(): ReturnType<Room["progress"]> {
     const { movedAt, roundTrip, packetSize } = this.#port.progress();
-    return { idleFor: this.#port.now() - movedAt, roundTrip, packetSize };
+    return {
+      idleFor: this.#port.now() - movedAt,
+      roundTrip,
+      packetSize,
+      unreached: this.#membership.publisher.unreached,
+    };
   }
 
   broadcast(value: unknown, options?: RoomSendOptions): Promise<void> {

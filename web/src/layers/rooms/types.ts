@@ -146,8 +146,11 @@ export interface Room<State = unknown, Value = Untyped, Entry = Untyped> {
   settled(): Promise<void>;
   /** Resolves when the messages so far for a member's ID are with it, or with the node on their way. @internal */
   uploaded(to: string): Promise<void>;
-  /** The socket's progress, as in `Port`. `idleFor` is the time since it last moved part of a backlog. @internal */
-  progress(): { readonly idleFor: number; readonly roundTrip: number; readonly packetSize: number };
+  /**
+   * The socket's progress, as in `Port`. `idleFor` is the time since it last moved part of a backlog. `unreached`
+   * counts the messages that no member is known to have. @internal
+   */
+  progress(): Readonly<Record<"idleFor" | "roundTrip" | "packetSize" | "unreached", number>>;
   /**
    * Resolves when the member list is `complete`. It has no deadline.
    *

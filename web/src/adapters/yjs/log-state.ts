@@ -1,0 +1,91 @@
+import type { Doc } from "yjs";
+import { contentsOfDocument } from "./contents.ts";
+import { IdSet } from "./id-set.ts";
+import { Payers, type Share } from "./payers.ts";
+import type { Range } from "./ranges.ts";
+
+const formatVersion = 1;
+
+/** A Yjs client, and then the length of each gap and of the range after it. */
+type EncodedRanges = number[];
+
+/** The JSON in a cache (docs/internals/yjs-protocol.md, "Cached copies"). */
+type Encoded = [
+  version: number,
+  position: string,
+  checkedSnapshot: number,
+  insertions: EncodedRanges[],
+  deletions: EncodedRanges[],
+  payers: Share[] | null,
+];
+
+/** What a document's log has up to a position. A copy that has all of it can read on from there. */
+export class LogState {
+  /** Undefined until the log has been read. */
+  position: string | undefined;
+  /** The `uncheckedSnapshot` of the log when it was last read from the start. */
+  checkedSnapshot = 0;
+  readonly ids = new IdSet();
+  /** Undefined if it is not known who has stored the content. */
+  payers: Payers | undefined = new Payers();
+
+  /** Undefined for anything that `encode` has not made. */
+  static decode(text: unknown): LogState | undefined {
+    try {
+      const [version, position, checkedSnapshot, insertions, deletions, payers]: Encoded = JSON.parse(text as string);
+      if (version !== formatVersion || !(indexOf(position) >= 0)) return undefined;
+      const state = new LogState();
+      state.position = position;
+      state.checkedSnapshot = checkedSnapshot;
+      state.ids.add({ insertions: insertions.flatMap(decodeRanges), deletions: deletions.flatMap(decodeRanges) });
+      state.payers = payers ? new Payers(payers) : undefined;
+      return state;
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** Returns the latest of some encoded states that a document has wholly. A cache can be older than its state. */
+  static latestIn(doc: Doc, texts: unknown[]): LogState | undefined {
+    if (doc.store.clients.size === 0) return undefined;
+    const states = texts.flatMap((text) => LogState.decode(text) ?? []);
+    if (states.length === 0) return undefined;
+    const present = new IdSet(contentsOfDocument(doc));
+    states.sort((a, b) => indexOf(b.position!) - indexOf(a.position!));
+    return states.find(({ ids }) => present.has(ids.contents));
+  }
+
+  /** The state must have a position. */
+  encode(): string {
+    const { insertions, deletions } = this.ids;
+    const encoded: Encoded = [
+      formatVersion,
+      this.position!,
+      this.checkedSnapshot,
+      [...insertions.clients.values()].map(encodeRanges),
+      [...deletions.clients.values()].map(encodeRanges),
+      this.payers?.all ?? null,
+    ];
+    return JSON.stringify(encoded);
+  }
+}
+
+/** How many entries a position stands for, or NaN if the text is no position. */
+export function indexOf(position: string): number {
+  return Number(/^\d{1,15}\.(\d{1,15})(?:\.\d{1,15}-\d{1,15})*$/.exec(position)?.[1]);
+}
+
+function encodeRanges(ranges: Range[]): EncodedRanges {
+  const lengths = ranges.flatMap(({ start, end }, i) => [start - (ranges[i - 1]?.end ?? 0), end - start]);
+  return [ranges[0]!.client, ...lengths];
+}
+
+function decodeRanges(numbers: EncodedRanges): Range[] {
+  if (!numbers.every((number) => Number.isSafeInteger(number) && number >= 0)) throw new Error("it is no count");
+  const ranges: Range[] = [];
+  for (let i = 1; i + 1 < numbers.length; i += 2) {
+    const start = (ranges.at(-1)?.end ?? 0) + numbers[i]!;
+    ranges.push({ client: numbers[0]!, start, end: start + numbers[i + 1]! });
+  }
+  return ranges;
+}
