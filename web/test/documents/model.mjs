@@ -1,6 +1,7 @@
 // Runs seeds side by side. They share a node, its faults and most runtimes, which is what makes them cheap.
 import { setTimeout as sleep } from "node:timers/promises";
 import { Crowd } from "./crowd.mjs";
+import { LargeStory } from "./large-story.mjs";
 import { Breach } from "./seeded.mjs";
 import { Site } from "./site.mjs";
 import { SlowStory } from "./slow-story.mjs";
@@ -94,13 +95,26 @@ export async function runCrowds(first, count, { releases = [] } = {}) {
  * @param {Options & { width: number, ended(finding?: Finding, overhead?: number): void }} options `ended` is called for
  *   each seed, with its bytes relative to fast links if it has passed.
  */
-export async function runLinks(first, count, { releases = [], width, ended }) {
+export function runLinks(first, count, { releases = [], ...pace }) {
+  return runApart(first, count, pace, (seed, site) => new SlowStory(seed, site, releases));
+}
+
+/**
+ * Tests what a large document costs each link, and how soon its edits are saved. The options are those of `runLinks`,
+ * and the `scale` of a `LargeStory`.
+ */
+export function runLarge(first, count, { releases = [], scale, ...pace }) {
+  return runApart(first, count, pace, (seed, site) => new LargeStory(seed, site, releases, scale));
+}
+
+/** Runs seeds that have runtimes of their own. */
+async function runApart(first, count, { width, ended }, makeStory) {
   const site = await Site.open();
   let next = first;
   const work = async (_, worker) => {
     await sleep(worker * startInterval);
     while (next < first + count) {
-      const story = new SlowStory(next++, site, releases);
+      const story = makeStory(next++, site);
       const finding = await story.run().catch((error) => findingOf(story, error));
       await story.close();
       ended(finding, story.overhead);

@@ -1,17 +1,20 @@
 // The model test of documents.
-// Usage: node test/documents/run.mjs [--only storage|crowds|links] [--release VERSION=DIRECTORY]... [--batch N]
-//   [--width N] SEEDS [FIRST_SEED]
+// Usage: node test/documents/run.mjs [--only storage|crowds|links|large] [--release VERSION=DIRECTORY]...
+//   [--batch N] [--width N] SEEDS [FIRST_SEED]
 // A batch of seeds runs side by side. With less than a core, 100 of them miss the clients' deadlines; use 20.
 // Of the seeds with slow links, `width` run at once. Each takes about a minute, and 30 of them most of a core.
+// A third as many run with large documents.
 import { parseArgs } from "node:util";
 import { exceptions } from "../../../internal/testbed/thrower.mjs";
-import { runCrowds, runLinks, runSeeds } from "./model.mjs";
+import { runCrowds, runLarge, runLinks, runSeeds } from "./model.mjs";
 import { kills, stages } from "./site.mjs";
 import { chats } from "./slow-story.mjs";
 import { loadRelease } from "./versions.mjs";
 
 // So many seeds kill the node at every stage of moving a log.
 const seedsForAllStages = 500;
+// Among the other parts, large documents get fewer seeds, because each takes seconds of CPU time.
+const seedsPerLargeOne = 10;
 const maxLateShare = 0.003;
 const options = {
   only: { type: "string" },
@@ -27,8 +30,8 @@ const width = Number(flags.width);
 if (!Number.isInteger(width) || width < 1) throw new Error(`--width must be a positive integer, got ${flags.width}`);
 const releases = await Promise.all(flags.release.map(loadRelease));
 const parts = { storage: runSeeds, crowds: runCrowds };
-if (flags.only && flags.only !== "links" && !parts[flags.only])
-  throw new Error(`--only must be storage, crowds or links, got ${flags.only}`);
+if (flags.only && !["links", "large", ...Object.keys(parts)].includes(flags.only))
+  throw new Error(`--only must be storage, crowds, links or large, got ${flags.only}`);
 const runs = Object.keys(parts).flatMap((name) => ((flags.only ?? name) === name ? parts[name] : []));
 const byRule = {};
 
@@ -60,6 +63,12 @@ if ((flags.only ?? "links") === "links") {
   await runLinks(first, seeds, { releases, width, ended });
   console.log(`${chats.late} of ${chats.all} small messages were late`);
   if (chats.late > Math.ceil(maxLateShare * chats.all)) byRule.wait ??= chats.late;
+}
+if ((flags.only ?? "large") === "large") {
+  const count = flags.only ? seeds : Math.ceil(seeds / seedsPerLargeOne);
+  const ended = (breach) => breach && show(breach);
+  await runLarge(first, count, { releases, width: Math.ceil(width / 3), ended });
+  console.log(`${count} seeds with large documents, breaches: ${JSON.stringify(byRule)}`);
 }
 if (stages.length > 0) console.log(`kills while moving logs: ${JSON.stringify(kills)}`);
 console.log(`exceptions of callbacks: ${JSON.stringify(exceptions)}`);

@@ -3,21 +3,12 @@ import { randomBytes } from "node:crypto";
 import * as Y from "yjs";
 import { until } from "../../../internal/testbed/until.mjs";
 import { Breach } from "./seeded.mjs";
+import { unstalledNow } from "./stalls.mjs";
 
 // A small message waits at most so many milliseconds, and two round trips, behind other traffic.
 const maxWait = 2000;
 // Before that holds, it may also wait for the first bytes in each direction, because a new link counts as fast.
 const firstQueue = 64 << 10;
-const tickTime = 50;
-
-/** For how many milliseconds this process has been too busy for its timers. The product is not to blame for those. */
-let stalled = 0;
-let lastTick = performance.now();
-setInterval(() => {
-  const now = performance.now();
-  stalled += Math.max(0, now - lastTick - 2 * tickTime);
-  lastTick = now;
-}, tickTime).unref();
 
 /** In milliseconds. @param {{ bytes: number, rate: number }} link */
 function firstQueueLeft({ bytes, rate }) {
@@ -90,7 +81,7 @@ export class Team {
     const from = number % this.members.length;
     const up = firstQueueLeft(this.members[from].router.uplink);
     this.#allowances.push(this.members.map(({ router }) => up + firstQueueLeft(router.downlink)));
-    const sentAt = Math.round(performance.now() - stalled);
+    const sentAt = Math.round(unstalledNow());
     this.members[from].chat.broadcast({ number, from, sentAt }).catch(() => undefined); // its room reports why
   }
 
@@ -131,7 +122,7 @@ export class Team {
   /** @param {{ number: number, from: number, sentAt: number }} message @param {number} to */
   #noteWait({ number, from, sentAt }, to) {
     const oneWay = (this.clients[from].uplink?.delay ?? 0) + (this.clients[to].downlink?.delay ?? 0);
-    const wait = Math.round(performance.now() - stalled - sentAt - oneWay);
+    const wait = Math.round(unstalledNow() - sentAt - oneWay);
     const text = `a small message from ${from} to ${to} has waited ${wait} ms, during "${this.step}"`;
     this.waits.set(`${number} ${to}`, { wait: wait - this.#allowances[number][to], limit: maxWait + 4 * oneWay, text });
   }

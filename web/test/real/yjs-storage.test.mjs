@@ -245,16 +245,21 @@ test("members that compact at the same time lose nothing, and the log stays near
   assert.ok(snapshotBytes > 0 && snapshotBytes + entryBytes <= 3 * Y.encodeStateAsUpdate(last.doc).length);
 });
 
-test("a member that leaves replaces many small entries, however large the document", async (t) => {
-  const a = await editor(t, "entries");
-  a.text.insert(0, letters(100_000));
-  for (let i = 0; i <= 100; i++) {
-    a.text.insert(0, "x");
-    await a.whenSaved;
+test("a member that leaves replaces many small entries, unless the document costs more than they have", async (t) => {
+  for (const [size, entries] of [
+    [5000, 0],
+    [100_000, 101],
+  ]) {
+    const a = await editor(t, `entries.${size}`);
+    a.text.insert(0, letters(size));
+    for (let i = 0; i <= 100; i++) {
+      a.text.insert(0, "x");
+      await a.whenSaved;
+    }
+    await a.destroy();
+    assert.equal(await withLog(t, `entries.${size}`, (log) => log.info.entries), entries);
+    assert.ok((await storedText(t, `entries.${size}`)) === a.text.toString());
   }
-  await a.destroy();
-  assert.equal(await withLog(t, "entries", (log) => log.info.entries), 0);
-  assert.ok((await storedText(t, "entries")) === a.text.toString());
 });
 
 test("a document may be larger than an entry", async (t) => {

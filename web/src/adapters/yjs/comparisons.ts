@@ -123,7 +123,7 @@ export class Comparisons {
       return;
     }
     const { lacking, clients } = this.#replica.summary.answer(request);
-    const update = this.#replica.encode(lacking, !!request.stores) ?? emptyUpdate;
+    const update = this.#replica.encode(lacking, !!request.stores || !!peer.status?.stores) ?? emptyUpdate;
     const has = request.buckets ? undefined : this.#peers.counts(this.#replica.count);
     this.#sendBlocked(peer);
     if (request.confirms) this.#channel.expectConfirmations(peer.member);

@@ -73,7 +73,7 @@ export class DocumentSync {
       // What it loads at first is part of the comparison with its source.
       keptLog: () => this.#stored !== undefined && this.log.kept(),
       isSynced: () => this.#synced,
-      retry: () => this.#releaseIfDue(),
+      retry: () => this.reconnected(),
     });
     const answered = ({ member }: Peer): void => hooks.answered(member);
     this.#comparisons = new Comparisons(room, channel, this.#replica, this.#peers, {
@@ -136,9 +136,9 @@ export class DocumentSync {
     if (found) this.#setSynced();
   }
 
-  /** The member is back in the room. A provider with storage reads the log, and then calls `load`. */
+  /** The member may be connected again. A provider with storage then reads the log, and calls `load`. */
   reconnected(): void {
-    if (this.#replica.holds) this.log.beginWait();
+    if (this.#replica.holds && this.#synced && !this.#replica.isCutOff) this.log.beginWait();
     this.#releaseIfDue();
   }
 
@@ -295,7 +295,7 @@ export class DocumentSync {
       // It has missed messages, perhaps a request.
       this.#retry(peer);
     } else if (note.want === "digest" || note.want === "updates") {
-      if (this.#synced && this.#writes) this.#comparisons.respond(peer, note);
+      if (this.#synced && this.#writes && !this.log.isAwaited) this.#comparisons.respond(peer, note);
       else this.#deferred.set(peer, note);
     } else if (note.want === "nothing") {
       const stopped = this.#channel.stopAnswer(peer.member);
@@ -333,7 +333,9 @@ export class DocumentSync {
   }
 
   #resume(): void {
+    if (this.#stopped) return;
     this.#releaseIfDue();
+    if (this.#synced) this.#answerDeferred();
     this.#search.seek();
   }
 
@@ -427,7 +429,7 @@ export class DocumentSync {
   }
 
   #answerDeferred(): void {
-    if (!this.#writes) return;
+    if (!this.#writes || this.log.isAwaited) return;
     for (const [peer, request] of this.#deferred) this.#comparisons.respond(peer, request);
     this.#deferred.clear();
   }

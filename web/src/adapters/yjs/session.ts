@@ -164,6 +164,7 @@ export class Session {
       // The node may have restarted with less than it had confirmed.
       this.storage?.refresh();
     }
+    if (this.#connected && this.room.status !== "joined") this.storage?.suspend();
     this.#connected = this.room.status === "joined";
     if (this.room.self.readOnly) this.#delivery.forget();
     this.storage?.schedule();

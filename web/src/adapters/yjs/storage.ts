@@ -17,6 +17,8 @@ const readBackTime = 5000;
 // On a long link, entries wait for their session's window to grow, while the socket shows no backlog. They get so many
 // round trips, and the time that the slowest link would need for them.
 const readBackRoundTrips = 16;
+// In milliseconds.
+const sameMoment = 50;
 const finalReasons = /^(?:log-damaged|log-deleted|wrong-secret)$/;
 
 export interface StorageHooks {
@@ -50,6 +52,7 @@ export class Storage {
   #begun = 0;
   #caughtUp = 0;
   #wanted = 0;
+  #begunAt = -Infinity;
   #progress = deferred();
   // The size of the log's entries when the last one was read.
   #readBytes = 0;
@@ -68,7 +71,7 @@ export class Storage {
 
   /** What the log has. Undefined while the log may have lost some of that. */
   get stored(): IdSet | undefined {
-    const isCurrent = !this.#loading && !this.#halted && this.#caughtUp === this.#begun;
+    const isCurrent = !this.#loading && !this.#reading.signal.aborted && this.#caughtUp === this.#begun;
     return isCurrent ? this.#unsaved.stored.ids : undefined;
   }
 
@@ -83,10 +86,16 @@ export class Storage {
     if (this.#caughtUp === this.#begun) this.#read();
   }
 
+  /** Stops following until `refresh`. On a new socket, both reads would otherwise download what was missed. */
+  suspend(): void {
+    if (this.#writer && this.#caughtUp === this.#begun) this.#reading.abort();
+  }
+
   /** A member was lost, or messages were missed. */
   missed(): void {
     this.awaited.releaseAll();
-    this.refresh();
+    // The events of a return to the room come together, and one read serves all.
+    if (performance.now() > this.#begunAt + sameMoment || this.#caughtUp === this.#begun) this.refresh();
     this.schedule();
   }
 
@@ -118,6 +127,7 @@ export class Storage {
   }
 
   async handOver(): Promise<void> {
+    if (this.#reading.signal.aborted) this.refresh();
     if (!this.#writer && this.#unsaved.firstCounted) await this.#opening;
     await this.#writer?.handOver();
   }
@@ -188,6 +198,7 @@ export class Storage {
     if (this.#halted) return;
     this.#reading.abort();
     this.#reading = new AbortController();
+    this.#begunAt = performance.now();
     const { signal } = this.#reading;
     this.#follow(++this.#begun, signal).then(
       () => signal.aborted || this.halt(),
