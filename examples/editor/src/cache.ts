@@ -1,7 +1,7 @@
 // A user's documents in IndexedDB, so that they open and take edits while the node is away.
 import { useEffect, useState } from "react";
 import { clearDocument, IndexeddbPersistence } from "y-indexeddb";
-import type { Doc } from "yjs";
+import { Doc } from "yjs";
 
 /** What was last known of a cached document. */
 interface Note {
@@ -24,14 +24,26 @@ export function clearCache(user: string): void {
   localStorage.removeItem(`documents of ${user}`);
 }
 
-/** Keeps a document in the cache until it is `deleted`, and tells whether it has been loaded from there. */
-export function useCache(user: string, name: string, doc: Doc, deleted: boolean): boolean {
-  const [loaded, setLoaded] = useState<Doc>();
+/** Removes a document that was deleted. */
+export function clearCached(user: string, name: string): void {
+  void clearDocument(databaseOf(user, name));
+}
+
+interface Cached {
+  readonly user: string;
+  readonly name: string;
+  readonly cache: IndexeddbPersistence;
+  readonly loaded: boolean;
+}
+
+/** Makes a document that is kept in the cache, and tells whether it has been `loaded` from there. */
+export function useCache(user: string, name: string): Cached | undefined {
+  const [cached, setCached] = useState<Cached>();
   useEffect(() => {
-    if (deleted) return void clearDocument(databaseOf(user, name));
-    const cache = new IndexeddbPersistence(databaseOf(user, name), doc);
-    void cache.whenSynced.then(() => setLoaded(doc));
+    const cache = new IndexeddbPersistence(databaseOf(user, name), new Doc());
+    setCached({ user, name, cache, loaded: false });
+    void cache.whenSynced.then(() => setCached({ user, name, cache, loaded: true }));
     return () => void cache.destroy();
-  }, [user, name, doc, deleted]);
-  return loaded === doc;
+  }, [user, name]);
+  return cached?.user === user && cached.name === name ? cached : undefined;
 }

@@ -1,7 +1,7 @@
 import { useRoom, useRoomEvent, useRuntime } from "hyroute/react";
 import { useYjs } from "hyroute/yjs/react";
 import { useEffect, useState } from "react";
-import { clearCache, note, notesOf, useCache } from "./cache";
+import { clearCache, clearCached, note, notesOf, useCache } from "./cache";
 import { colorOf, Editor } from "./editor";
 import { Files } from "./files";
 
@@ -16,7 +16,10 @@ export function Workspace({ user, name, logOut }: { user: string; name: string; 
 
   const connection = useRuntime(import.meta.env.VITE_NODE, { token });
   const { runtime } = connection;
-  const { doc, provider, synced, saved, ...shared } = useYjs(runtime, `editor.${name}`, { store: true });
+  const { cache, loaded: cached } = useCache(user, name) ?? {};
+  // With the option `cache`, a visit downloads only what has changed.
+  const options = { store: true, doc: cache?.doc, cache };
+  const { provider, synced, saved, ...shared } = useYjs(runtime, cache && `editor.${name}`, options);
   // The document has a room of its own. This one is for the member list, files and notifications.
   const { room, members, others, ...presence } = useRoom(runtime, `editor.${name}`);
 
@@ -27,7 +30,9 @@ export function Workspace({ user, name, logOut }: { user: string; name: string; 
   const error = errors.find((error) => error && error.code !== "no-message-node");
   const problem = revoked ? "Your login was revoked." : deleted ? "This document was deleted." : error?.message;
 
-  const cached = useCache(user, name, doc, deleted);
+  useEffect(() => {
+    if (deleted) clearCached(user, name);
+  }, [user, name, deleted]);
   // Until the node has answered, what it said last time counts.
   const readOnly = synced ? shared.readOnly : shared.readOnly || !!notesOf(user)[name]?.readOnly;
   const unsaved = shared.hasUnsyncedChanges && !readOnly && !deleted;

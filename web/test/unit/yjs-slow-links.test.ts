@@ -143,6 +143,34 @@ for (const fanout of ["node", "direct"]) {
   });
 }
 
+for (const [greets, found, wait] of [
+  [false, true, 504],
+  [true, true, 3002],
+  [false, false, Infinity],
+] as const) {
+  test(`a newcomer waits ${wait} ms for a silent source that greets: ${greets}, with a log: ${found}`, (t) => {
+    let now = 0;
+    t.mock.timers.enable({ apis: ["setTimeout"] });
+    t.mock.method(performance, "now", () => now);
+    const member = { id: "member/0", readOnly: false };
+    const self = { id: "member/1", readOnly: false };
+    const progress = () => ({ idleFor: Infinity, roundTrip: 1, packetSize: 2048 });
+    const room = { self, members: [member, self], others: [member], on: ignore, progress };
+    let syncedAt = Infinity;
+    const synced = (): void => {
+      syncedAt = now;
+    };
+    const hooks = { show: ignore, sent: ignore, synced, saveIfLarge: ignore, stores: true };
+    const sync = new DocumentSync(room, { send: ignore }, new Y.Doc(), room, hooks);
+    sync.start();
+    sync.load(found);
+    if (greets) sync.receive({ kind: Kind.status, payload: Uint8Array.of(3), note: {}, member, broadcast: false });
+    while (now++ < 10_000) t.mock.timers.tick(1);
+    sync.stop();
+    assert.equal(syncedAt, wait);
+  });
+}
+
 test("an earlier provider's exchange does not make a newcomer load the document twice", (t) => {
   const member = { id: "member/0", readOnly: false };
   const self = { id: "member/1", readOnly: false };

@@ -137,3 +137,32 @@ test("an entry does not repeat earlier deletions, and a large change is split", 
   list.delete(0);
   assert.ok(encode(unsaved)[0]!.length < 16);
 });
+
+test("a long time offline takes few records, which still have every edit", () => {
+  const doc = new Y.Doc();
+  const changes = new Changes(doc, "room", () => undefined);
+  const unsaved = new Unsaved(doc, "room", changes);
+  const stored = new Y.Doc();
+  const type = (keys: number): void => {
+    for (let key = 0; key < keys; key++) {
+      if (key % 8 === 7) doc.getText().delete(0, 1);
+      else doc.getText().insert(0, "k");
+    }
+  };
+  const encode = () => encodeEntries(doc, unsaved.select(unsaved.pending), () => false)[0]!.update;
+  const readBack = (value: Uint8Array, position: string): void => {
+    Y.applyUpdate(stored, value);
+    unsaved.apply([{ type: "entry", value, position }], assert.fail);
+    unsaved.reached(position);
+  };
+
+  type(5000);
+  assert.ok(unsaved.pending.length <= 256);
+  const first = encode();
+  type(1000);
+  readBack(first, "1.1");
+  assert.equal(changes.unsynced, 1000);
+  readBack(encode(), "1.2");
+  assert.equal(changes.unsynced, 0);
+  assert.equal(stored.getText().toString(), doc.getText().toString());
+});

@@ -17,7 +17,7 @@ import { useDocument } from "./use-document.ts";
 /** Options of `useYjs`. */
 export interface UseYjsOptions extends ProviderOptions {
   /** The document to share. By default the hook makes one for each name. */
-  doc?: Doc;
+  doc?: Doc | undefined;
   /**
    * With `store`: what a server has read with `GET logs/NAME.yjs`. The document has it from the first render on. If the
    * log has been deleted since, the hook returns a new document.

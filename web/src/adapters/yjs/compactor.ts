@@ -4,6 +4,7 @@ import { slowestRate } from "../../base/backlog.ts";
 import type { RoomLog, RoomLogItem } from "../../index.ts";
 import { clocksOf, holdsBack } from "./contents.ts";
 import { historyOf } from "./log-entries.ts";
+import { indexOf } from "./log-state.ts";
 import { makeSnapshot, readAll, type Snapshot } from "./snapshot.ts";
 import type { Unsaved } from "./unsaved.ts";
 
@@ -68,7 +69,7 @@ export class Compactor {
     await this.#running;
     if (this.#hooks.rank() > 0) return;
     this.#measure();
-    if (this.#outgrown(onLeaving)) await this.#run();
+    if (this.#outgrown(onLeaving)) await this.#run(onLeaving);
   }
 
   /** Forgets what was due, until the next `watch`. */
@@ -109,22 +110,25 @@ export class Compactor {
     this.#measure();
     if (!this.#outgrown(whileEditing)) return;
     this.#dueSince = dueSince;
-    if (performance.now() >= dueSince + this.#hooks.rank() * this.#turnLength) void this.#run();
+    if (performance.now() >= dueSince + this.#hooks.rank() * this.#turnLength) void this.#run(whileEditing);
     // A member before this one may leave meanwhile.
     else this.watch();
   }
 
-  #run(): Promise<void> {
-    this.#running ??= this.#compactOrBackOff().finally(() => {
+  #run(allowance: Allowance): Promise<void> {
+    this.#running ??= this.#compactOrBackOff(allowance).finally(() => {
       this.#running = undefined;
     });
     return this.#running;
   }
 
-  async #compactOrBackOff(): Promise<void> {
+  async #compactOrBackOff(allowance: Allowance): Promise<void> {
+    // Another member may compact during any of these steps.
+    const isDue = (): boolean => this.#outgrown(allowance);
     try {
-      const snapshot = (await this.#snapshotFromCopy()) ?? (await this.#snapshotFromLog());
-      if (snapshot) await this.#log.snapshotWith(snapshot.position, snapshot.value, snapshot.terms);
+      let snapshot = await this.#snapshotFromCopy();
+      if (!snapshot && isDue()) snapshot = await this.#snapshotFromLog();
+      if (snapshot && isDue()) await this.#log.snapshotWith(snapshot.position, snapshot.value, snapshot.terms);
       this.#dueSince = undefined;
     } catch (error) {
       this.#dueSince = performance.now() + this.#turnLength;
@@ -144,9 +148,10 @@ export class Compactor {
     const update = encodeStateAsUpdate(doc);
     const value = payers?.appendTo(update, doc, clocksOf(doc)) ?? update;
     const items: RoomLogItem[] = [{ type: "snapshot", value, position }];
+    const { end } = this.#log;
     const isSaved = (): boolean => unsaved.pending.every((pending) => pending.serial > serial);
     const stopRecording = unsaved.record(items);
-    await this.#hooks.readBack(isSaved);
+    await this.#hooks.readBack(() => isSaved() && indexOf(stored.position!) >= end);
     stopRecording();
     if (!isSaved() || unsaved.stored !== stored) return undefined;
     const snapshot = makeSnapshot(items, historyOf(doc));
