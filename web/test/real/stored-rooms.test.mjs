@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { randomBytes, randomUUID } from "node:crypto";
 import { test } from "node:test";
+import { startRouter } from "../../../internal/testbed/router.mjs";
 import { open } from "./clients.mjs";
 import { durableNode } from "./durable-node.mjs";
 
@@ -90,4 +91,53 @@ test("values keep their form, a snapshot may be large, and leaving stores what i
   );
   await other.delete();
   await assert.rejects(readAll(other, position), { code: "refused", reason: "log-lost" });
+});
+
+/** Stores one entry, and begins to upload a large snapshot of it. The link is slow until `hurry` is called. */
+async function beginSnapshot(t, terms) {
+  const node = await durableNode(t);
+  const router = await startRouter(t, new URL(node.url).port);
+  router.uplink.rate = 90_000;
+  const { log } = await enter(t, { url: `ws://${router.address}/ws` }, {}, { live: false });
+  const id = await log.append("first");
+  const { position } = (await readAll(log)).at(-1);
+  const replaced = log.snapshotWith(position, randomBytes(900_000), terms);
+  await new Promise(setImmediate);
+  const hurry = () => Object.assign(router.uplink, { rate: Infinity });
+  return { log, id, replaced, hurry };
+}
+
+for (const terms of [{}, { rewrite: true }])
+  test(`appends do not wait for a ${terms.rewrite ? "rewrite" : "snapshot"}`, async (t) => {
+    const { log, replaced, hurry } = await beginSnapshot(t, terms);
+    // The large one needs an upload lane too.
+    const sizes = [10, 20_000, 10];
+    for (const size of sizes) {
+      await log.append(randomBytes(size));
+      assert.equal(log.info.snapshotBytes, 0, `an append of ${size} bytes was stored after the snapshot`);
+    }
+    hurry();
+    assert.equal(await replaced, true);
+    const lengths = (await readAll(log)).map(({ value }) => value?.length);
+    assert.deepEqual(lengths, [900_000, ...sizes, undefined]);
+  });
+
+test("an erasure does not overtake a snapshot, which may contain its entry", async (t) => {
+  const { log, id, replaced, hurry } = await beginSnapshot(t, {});
+  const refused = assert.rejects(log.erase(id), { reason: "not-erasable" });
+  await log.append("later");
+  hurry();
+  await refused;
+  assert.equal(await replaced, true);
+});
+
+test("a change of the secret does not overtake an append, which has the old one", async (t) => {
+  const node = await durableNode(t);
+  const { log } = await enter(t, node, { secret: randomUUID() }, { live: false });
+  await log.append("first");
+  const { position } = (await readAll(log)).at(-1);
+  const appended = log.append(randomBytes(900_000));
+  const replaced = log.snapshotWith(position, "state", { rewrite: true, secret: randomUUID() });
+  await appended;
+  assert.equal(await replaced, false);
 });

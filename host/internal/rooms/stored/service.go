@@ -29,7 +29,8 @@ type service struct {
 	info     atomic.Pointer[roomwire.LogSummary] // nil until the first answer
 	version  atomic.Int64                        // of the node's log service
 	maxEntry atomic.Int64                        // the log's maxEntryBytes, or 0
-	writes   layer.Sequence                      // carries all requests but reads
+
+	writes, snapshots layer.Sequence // see post
 
 	mu        sync.Mutex
 	current   context.Context // ends at the next call of repeat, or with the membership
@@ -79,8 +80,7 @@ func (s *service) callTracked(
 ) (roomwire.LogAnswer, []byte, error) {
 	out := s.outgoing(q, payload)
 	out.Left = left
-	isRead := q.Do == roomwire.LogRead || q.Do == roomwire.LogFetch || q.Do == roomwire.LogFind
-	if isRead {
+	if isRead(q) {
 		out.Deadline = readTimeout
 	}
 	if q.Do == roomwire.LogRead {
@@ -91,7 +91,7 @@ func (s *service) callTracked(
 		if err := s.ended(ctx); err != nil {
 			return answer, nil, inDoubt(err, maybe)
 		}
-		in, err := s.try(ctx, out, isRead)
+		in, err := s.try(ctx, q, out)
 		switch reason := layer.ErrorOf(err).Reason; {
 		case err != nil: // the node detects a repeated write after it checks permissions, but before other checks
 			return answer, nil, inDoubt(err, maybe && (reason == roomwire.ReasonForbidden || reason == "read-only"))
@@ -154,11 +154,11 @@ func (s *service) note(answer roomwire.LogAnswer) {
 }
 
 // try sends the request once. It returns nil, nil if the caller should retry.
-func (s *service) try(ctx context.Context, out layer.Outgoing, isRead bool) (*layer.Incoming, error) {
+func (s *service) try(ctx context.Context, q roomwire.LogRequest, out layer.Outgoing) (*layer.Incoming, error) {
 	attempt, cancel := context.WithCancel(s.untilRepeat())
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
-	in, err := s.post(attempt, out, isRead)()
+	in, err := s.post(attempt, q, out)()
 	switch {
 	case err == nil:
 		return in, nil
@@ -166,7 +166,7 @@ func (s *service) try(ctx context.Context, out layer.Outgoing, isRead bool) (*la
 		return nil, nil
 	case layer.ErrorOf(err).Code == layer.NoListener && s.info.Load() != nil: // the node is starting
 	default:
-		if err = s.room.Explain(err); isFinal(layer.ErrorOf(err), isRead) {
+		if err = s.room.Explain(err); isFinal(layer.ErrorOf(err), isRead(q)) {
 			return nil, s.explainUnknown(err)
 		}
 	}
@@ -187,11 +187,22 @@ func (s *service) tooOld(feature string) error {
 	return &layer.Error{Code: layer.Refused, Reason: "unsupported", To: s.room.Label, Err: err}
 }
 
-func (s *service) post(ctx context.Context, out layer.Outgoing, isRead bool) (wait func() (*layer.Incoming, error)) {
-	if isRead {
+// post gives snapshots their own sequence, so that appends do not wait for them. An erasure must not overtake a
+// snapshot, which may contain its entry.
+func (s *service) post(
+	ctx context.Context, q roomwire.LogRequest, out layer.Outgoing,
+) (wait func() (*layer.Incoming, error)) {
+	switch {
+	case isRead(q):
 		return s.room.Port.Request(ctx, out)
+	case q.Do == roomwire.LogSnapshot || q.Do == roomwire.LogErase:
+		return s.snapshots.Request(ctx, s.room.Port, out)
 	}
 	return s.writes.Request(ctx, s.room.Port, out)
+}
+
+func isRead(q roomwire.LogRequest) bool {
+	return q.Do == roomwire.LogRead || q.Do == roomwire.LogFetch || q.Do == roomwire.LogFind
 }
 
 func isFinal(e *layer.Error, isRead bool) bool {

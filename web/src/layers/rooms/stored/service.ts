@@ -81,8 +81,8 @@ export class LogService {
   readonly #room: { room: string; check: string | undefined };
   readonly #interrupts = new Set<() => void>();
   readonly #progressed: () => void;
-  // Carries all requests but reads.
   readonly #writes: Sequence;
+  readonly #snapshots: Sequence;
 
   constructor(port: Port, from: string, room: string, check: string | undefined, progressed: () => void) {
     this.#progressed = progressed;
@@ -90,6 +90,7 @@ export class LogService {
     this.#from = from;
     this.#room = { room, check };
     this.#writes = new Sequence(port);
+    this.#snapshots = new Sequence(port);
   }
 
   get address(): string {
@@ -113,13 +114,23 @@ export class LogService {
 
   /** One try, posted at once. */
   post(request: Request, payload: Uint8Array, options?: Pick<Outgoing, "signal" | "left">): Promise<Incoming> {
-    return (isRead(request) ? this.#port : this.#writes).request({
+    return this.#carrierOf(request).request({
       ...this.#outgoing(request, payload),
       lazy: true, // only the answer counts
       lane: request.do === "read" ? answerLane : undefined,
       deadline: isRead(request) ? readDeadline : requestDeadline,
       ...options,
     });
+  }
+
+  /**
+   * Snapshots have their own sequence, so that appends do not wait for them. An erasure must not overtake a snapshot,
+   * which may contain its entry. A change of the secret must not overtake appends, which have the old one.
+   */
+  #carrierOf(request: Request): Port | Sequence {
+    if (isRead(request)) return this.#port;
+    const withSnapshots = request.do === "snapshot" || request.do === "erase";
+    return withSnapshots && request.newCheck === undefined ? this.#snapshots : this.#writes;
   }
 
   /**
