@@ -41,13 +41,14 @@ export class Stage {
     this.folder = mkdtempSync(join(tmpdir(), "hyroute-guide-"));
     mkdirSync(join(this.folder, "node_modules"));
     symlinkSync(join(root, "web"), join(this.folder, "node_modules/hyroute"));
+    symlinkSync(join(root, "web/node_modules/yjs"), join(this.folder, "node_modules/yjs"));
     t.after(() => this.#close());
   }
 
-  /** Chooses the ports, which `block` needs. */
-  async open() {
+  /** Chooses the ports, which `block` needs. @param {number} delay Of the programs' link, in each direction. */
+  async open(delay = programDelay) {
     this.#nodePort = await freePort();
-    const router = await this.router({ delay: programDelay });
+    const router = await this.router({ delay });
     this.#programPort = portOf(router);
     return this;
   }
