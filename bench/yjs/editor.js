@@ -4,7 +4,7 @@ import { connect } from "hyroute";
 import { HyrouteProvider } from "hyroute/yjs";
 import { Doc, encodeStateAsUpdate } from "yjs";
 
-/** @typedef {{ synced: Promise<unknown>, saved(): Promise<unknown>, close(): unknown }} Session */
+/** @typedef {{ provider: any, synced: Promise<unknown>, saved(): Promise<unknown>, close(): unknown }} Session */
 /** @typedef {{ open(name: string, doc: Doc): Session, direct?(): Promise<boolean>, close(): unknown }} Connection */
 
 const now = () => performance.timeOrigin + performance.now();
@@ -20,7 +20,8 @@ async function hyroute(url, options) {
   return {
     open(name, doc) {
       provider = new HyrouteProvider(me, name, doc, { store: true, ...options });
-      return { synced: provider.whenSynced, saved: () => provider.whenSaved, close: () => provider.destroy() };
+      const saved = () => provider.whenSaved;
+      return { provider, synced: provider.whenSynced, saved, close: () => provider.destroy() };
     },
     async direct() {
       const routes = await Promise.all(provider.room.others.map(({ address }) => me.explain(address)));
@@ -39,13 +40,17 @@ async function hocuspocus(url) {
       const provider = new HocuspocusProvider({ websocketProvider: socket, name, document });
       provider.attach();
       const saved = () => provider.hasUnsyncedChanges && event(provider, "unsyncedChanges", ({ number }) => !number);
-      return { synced: event(provider, "synced"), saved, close: () => provider.destroy() };
+      return { provider, synced: event(provider, "synced"), saved, close: () => provider.destroy() };
     },
     close: () => socket.destroy(),
   };
 }
 
-const subjects = { hocuspocus, hyroute, "hyroute-relay": (url) => hyroute(url, { directLimit: 0 }) };
+export const subjects = {
+  hocuspocus,
+  hyroute,
+  "hyroute-relay": (url, options) => hyroute(url, { ...options, directLimit: 0 }),
+};
 
 const editsPerSave = 50;
 

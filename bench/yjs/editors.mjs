@@ -78,12 +78,20 @@ export async function inTabs(dist) {
   };
 }
 
+/**
+ * Imports a script that uses a build's client for Node.js.
+ * @param {string} dist @param {string} folder @param {string} script
+ */
+export async function importWithClient(dist, folder, script) {
+  const [client, outfile] = [join(dist, "hyroute-node.js"), join(folder, `${script}.mjs`)];
+  await bundle(dist, script, { alias: { hyroute: client }, external: [client], platform: "node", outfile });
+  globalThis.WebSocket ??= WebSocket; // for Hocuspocus on Node.js 20
+  return import(pathToFileURL(outfile));
+}
+
 /** Node.js has no WebRTC, so the server makes all copies. @type {(dist: string, folder: string) => Promise<Editors>} */
 export async function inThisProcess(dist, folder) {
-  const [client, outfile] = [join(dist, "hyroute-node.js"), join(folder, "editor.mjs")];
-  await bundle(dist, "editor.js", { alias: { hyroute: client }, external: [client], platform: "node", outfile });
-  globalThis.WebSocket ??= WebSocket; // for Hocuspocus on Node.js 20
-  const { Editor } = await import(pathToFileURL(outfile));
+  const { Editor } = await importWithClient(dist, folder, "editor.js");
   return {
     async create() {
       const editor = new Editor();

@@ -1,6 +1,6 @@
 // Compares a stored Yjs document on hyroute and on Hocuspocus with SQLite, in turns, both with default settings.
 //
-//   node bench/yjs/run.mjs [--parts document,visits,cpu,opening,start,editors,copies] [--subjects NAMES] ...
+//   node bench/yjs/run.mjs [--parts document,visits,cpu,opening,start,editors,copies,large] [--subjects NAMES] ...
 //
 // document  writes a document of --edits edits in a tab, and opens it --opens times
 // visits    a tab opens a document over a long and a slow link, on a first and a repeated visit, --visits times each.
@@ -12,8 +12,10 @@
 // copies    clients in this process type for --seconds, so that the server makes all copies, after it has warmed up.
 //           --rooms gives members:writers. With more writers the clients fall behind, and a server that sends in
 //           batches would seem cheaper.
+// large     the bytes that a document of 1 MB costs on a mobile link. Its editors type for --minutes, of which
+//           --paced seconds are in real time. `--minutes 5 --paced 10` is a short run.
 //
-// All parts but the first two report the samples of --runs runs together.
+// All parts but the first two and the last report the samples of --runs runs together.
 // The subjects are hocuspocus and hyroute. A third, hyroute-relay, has `directLimit: 0` and no page for `visits`.
 // --dist is another build's web/dist, and $HYROUTE its command.
 import assert from "node:assert/strict";
@@ -24,7 +26,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { median } from "../median.mjs";
-import { inTabs, inThisProcess } from "./editors.mjs";
+import { importWithClient, inTabs, inThisProcess } from "./editors.mjs";
+import { measureLarge } from "./large.mjs";
 import { measureOpening, measureOpeningCpu } from "./opening.mjs";
 import { mean, quantile, report } from "./report.mjs";
 import { startHocuspocus, startHyroute } from "./servers.mjs";
@@ -35,7 +38,7 @@ import { linkShapes, preloadedPage, startVisitor, textLength } from "./visits.mj
 /** @typedef {Awaited<ReturnType<typeof measureTyping>>} Typing */
 
 const defaults = {
-  parts: "document,visits,cpu,opening,start,editors,copies",
+  parts: "document,visits,cpu,opening,start,editors,copies,large",
   subjects: "hocuspocus,hyroute",
   dist: fileURLToPath(new URL("../../web/dist", import.meta.url)),
   edits: 100_000,
@@ -47,12 +50,15 @@ const defaults = {
   runs: 3,
   warm: 20,
   seconds: 15, // an editor renews its awareness state once in this time
+  minutes: 60,
+  paced: 30,
 };
 const options = Object.entries(defaults).map(([name, value]) => [name, { type: "string", default: `${value}` }]);
 const { values } = parseArgs({ options: Object.fromEntries(options) });
 const [dist, subjects] = [resolve(values.dist), values.subjects.split(",")];
 const numeric = ["edits", "opens", "visits", "members", "editors", "runs", "warm", "seconds"];
 const [edits, opens, visits, members, editors, runs, warm, seconds] = numeric.map((name) => count(name, values[name]));
+const [minutes, paced] = ["minutes", "paced"].map((name) => count(name, values[name]));
 const rooms = values.rooms.split(",").map((room) => room.split(":").map((text) => count("rooms", text)));
 const editsPerSample = 2500;
 const firstSeconds = 10;
@@ -249,6 +255,22 @@ async function compareCopies() {
   }
 }
 
+async function compareLarge() {
+  const script = await importWithClient(dist, folder, "large-member.js");
+  const results = await inTurns(0, (subject) =>
+    measureLarge(script, { subject, url: servers[subject].url, minutes, paced }),
+  );
+  console.log(`A document of 1 MB at 1.6 and 0.75 Mbit/s and 150 ms; three editors type for ${minutes} minutes`);
+  const [base] = results.values();
+  for (const name of Object.keys(base)) {
+    const cells = [...results].map(([subject, figures]) => {
+      const cell = `${subject} ${figures[name].toFixed(1)}`;
+      return figures === base || base[name] === 0 ? cell : `${cell} (ratio ${(figures[name] / base[name]).toFixed(2)})`;
+    });
+    console.log(`  ${name}: ${cells.join(", ")}`);
+  }
+}
+
 const parts = {
   document: () => withBrowser(compareDocuments),
   visits: compareVisits,
@@ -257,6 +279,7 @@ const parts = {
   start: () => withBrowser(compareStarts),
   editors: () => withBrowser(compareEditors),
   copies: compareCopies,
+  large: compareLarge,
 };
 const folder = mkdtempSync(join(tmpdir(), "bench-yjs-"));
 const [hocuspocus, hyroute] = await Promise.all(
