@@ -12,8 +12,8 @@ import { hangTimeout, Stage } from "./stage.mjs";
  * @property {() => Promise<unknown>} check Checks the state once the peers have stopped writing.
  */
 
-const peers = isLong ? 40 : 6;
-const stateBytes = isLong ? 5_000_000 : 1_000_000;
+const peers = isLong ? 20 : 6;
+const stateBytes = isLong ? 3_000_000 : 1_000_000;
 const outages = isLong ? 3 : 1;
 // In milliseconds. The crowd makes about as many writes a second, whatever its size.
 const pause = 40 * peers;

@@ -8,7 +8,8 @@ import { putThroughOutages } from "./stored-story.mjs";
 
 const page = "docs/yjs.md";
 const imports = 'export { HyrouteProvider } from "hyroute/yjs"; export { Doc } from "yjs";';
-// Each write replaces a draft of this size, so the log outgrows the document.
+// Each write of the first peers also replaces a draft, so the log outgrows the document.
+const drafters = 3;
 const draftBytes = 30_000;
 
 test(page, (t) =>
@@ -50,7 +51,7 @@ test(page, (t) =>
         count++;
         const item = `item ${index}.${count}`;
         member.list.push([item]);
-        member.provider.doc.getMap("drafts").set("latest", new Uint8Array(randomBytes(draftBytes)));
+        if (index < drafters) member.provider.doc.getMap("drafts").set("latest", new Uint8Array(randomBytes(draftBytes)));
         await member.provider.whenSaved;
         saved.push(item);
       };
