@@ -51,7 +51,8 @@ test(page, (t) =>
         count++;
         const item = `item ${index}.${count}`;
         member.list.push([item]);
-        if (index < drafters) member.provider.doc.getMap("drafts").set("latest", new Uint8Array(randomBytes(draftBytes)));
+        if (index < drafters)
+          member.provider.doc.getMap("drafts").set("latest", new Uint8Array(randomBytes(draftBytes)));
         await member.provider.whenSaved;
         saved.push(item);
       };
