@@ -219,7 +219,8 @@ export class LargeStory {
     await this.#settle();
     if (kind === "older") visitor.cache.copy = older;
     if (kind === "edited") visitor.cache.copy = this.#editCopy(visitor);
-    const loads = kind === "older" || kind === "late" || this.#snapshots.length > snapshots;
+    if (kind === "late") visitor.cache.values.clear();
+    const loads = kind === "older" || visitor.cache.values.size === 0 || this.#snapshots.length > snapshots;
     const visited = this.#visit(visitor, loads, { cached: kind !== "late" });
     if (kind === "late") await this.#loadCacheAfterJoin(visitor);
     await visited;

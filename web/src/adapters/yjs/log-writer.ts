@@ -112,6 +112,8 @@ export class LogWriter {
         this.#unsaved.reject(new HyrouteError("refused", text, { reason: "read-only" }));
       return;
     }
+    // The return to the room would repeat the upload.
+    if (this.#room.status === "reconnecting") return;
     const due = this.#nextDue();
     if (due >= this.#due) return;
     this.#cancel();
@@ -178,7 +180,7 @@ export class LogWriter {
   #saveIfDue(): void {
     const planned = this.#due;
     this.#cancel();
-    if (this.#unsaved.pending.length === 0) return;
+    if (this.#unsaved.pending.length === 0 || this.#room.status === "reconnecting") return;
     if (this.#nextDue() <= Math.max(planned, performance.now())) void this.#save();
     else this.schedule();
   }

@@ -57,6 +57,8 @@ export class Storage {
   // The size of the log's entries when the last one was read.
   #readBytes = 0;
   #loading = true;
+  // A read has reached the end since the last `suspend`.
+  #following = false;
   #offeredContent = false;
   #promised = false;
   #leaving = false;
@@ -71,8 +73,7 @@ export class Storage {
 
   /** What the log has. Undefined while the log may have lost some of that. */
   get stored(): IdSet | undefined {
-    const isCurrent = !this.#loading && !this.#reading.signal.aborted && this.#caughtUp === this.#begun;
-    return isCurrent ? this.#unsaved.stored.ids : undefined;
+    return this.#following && !this.#loading && !this.#halted ? this.#unsaved.stored.ids : undefined;
   }
 
   start(): void {
@@ -88,6 +89,7 @@ export class Storage {
 
   /** Stops following until `refresh`. On a new socket, both reads would otherwise download what was missed. */
   suspend(): void {
+    this.#following = false;
     if (this.#writer && this.#caughtUp === this.#begun) this.#reading.abort();
   }
 
@@ -255,6 +257,7 @@ export class Storage {
   #reachedEnd(number: number): void {
     this.#caughtUp = number;
     this.#loading = false;
+    this.#following = true;
     this.#writer!.resume();
     if (this.#wanted > number) this.#read();
     if (!this.#leaving) this.#hooks.loaded(this.log!.info.id !== 0);
