@@ -36,7 +36,13 @@ function store(name, texts, runtime = backend) {
   return withLog(runtime, name, (log) => Promise.all(updates.map((update) => log.append(update))));
 }
 
-const itemsOf = (name) => withLog(backend, name, (log) => Array.fromAsync(log.read({ follow: false })));
+async function readAll(log) {
+  const items = [];
+  for await (const item of log.read({ follow: false })) items.push(item);
+  return items;
+}
+
+const itemsOf = (name) => withLog(backend, name, readAll);
 
 /** Opens the document, and checks it against the log. */
 async function visit(visitor, page) {
@@ -120,7 +126,7 @@ describe("large documents", { concurrency: true }, () => {
     await store("restored", ["lost"], runtime);
     const merged = Y.encodeStateAsUpdate(await loadStored(runtime, "restored"));
     await withLog(runtime, "restored", async (log) => {
-      const items = await Array.fromAsync(log.read({ follow: false }));
+      const items = await readAll(log);
       assert.ok(await log.snapshotWith(items.at(-1).position, merged, { checked: true }));
     });
     assert.match(await visit(visitor), /lost/);
@@ -194,10 +200,11 @@ describe("large documents", { concurrency: true }, () => {
 
   test("another member compacts if the first is silent", async (t) => {
     const [phone, desk] = await twoEditors(t, "silent");
-    desk.router.uplink.delay = 600_000;
+    desk.router.up = false;
+    desk.router.forget();
     phone.doc.getText().delete(0, 12_000);
     assert.equal(await phone.compacted, true);
-    desk.router.uplink.delay = 0;
+    desk.router.up = true;
     desk.router.cut();
   });
 

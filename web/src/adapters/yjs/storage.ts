@@ -82,9 +82,9 @@ export class Storage {
 
   /** Reads to the end again, because something may have been missed. */
   refresh(): void {
-    if (!this.#writer) return;
-    this.#wanted = this.#begun + 1;
-    if (this.#caughtUp === this.#begun) this.#read();
+    // The events of a return to the room come together, and one read serves all.
+    const hasJustBegun = this.#caughtUp < this.#begun && performance.now() < this.#begunAt + sameMoment;
+    if (!hasJustBegun) this.#readAgain();
   }
 
   /** Stops following until `refresh`. On a new socket, both reads would otherwise download what was missed. */
@@ -96,8 +96,7 @@ export class Storage {
   /** A member was lost, or messages were missed. */
   missed(): void {
     this.awaited.releaseAll();
-    // The events of a return to the room come together, and one read serves all.
-    if (performance.now() > this.#begunAt + sameMoment || this.#caughtUp === this.#begun) this.refresh();
+    this.refresh();
     this.schedule();
   }
 
@@ -171,16 +170,22 @@ export class Storage {
     this.#promised = false;
   }
 
+  #readAgain(): void {
+    if (!this.#writer) return;
+    this.#wanted = this.#begun + 1;
+    if (this.#caughtUp === this.#begun) this.#read();
+  }
+
   #catchUp(): Promise<void> {
     const done = this.#readUntil(() => false);
-    this.refresh();
+    this.#readAgain();
     return done;
   }
 
   async #readBack(done: () => boolean): Promise<void> {
     const unread = Math.max(0, this.log!.info.entryBytes - this.#readBytes);
     const limit = readBackTime + readBackRoundTrips * this.#room.progress().roundTrip + unread / slowestRate;
-    const timer = new StallTimer(this.#room, limit, () => this.refresh());
+    const timer = new StallTimer(this.#room, limit, () => this.#readAgain());
     await this.#readUntil(done);
     timer.stop();
   }
