@@ -170,6 +170,16 @@ describe("large documents", { concurrency: true }, () => {
     }
   });
 
+  test("an edit after `destroy` is in no snapshot", async () => {
+    const provider = new HyrouteProvider(backend, "reset", new Y.Doc(), { store: true });
+    provider.doc.getText().insert(0, letters(4000));
+    await provider.whenSaved;
+    const left = provider.destroy();
+    provider.doc.getText().delete(0, 4000);
+    await left;
+    assert.equal(textOf(await loadStored(backend, "reset")).length, 4000);
+  });
+
   /** Opens a document on a mobile link and then on a fast one, and returns both with the snapshots of each. */
   async function twoEditors(t, name) {
     await store(name, [letters(20_000)]);

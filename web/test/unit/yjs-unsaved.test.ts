@@ -166,3 +166,13 @@ test("a long time offline takes few records, which still have every edit", () =>
   assert.equal(changes.unsynced, 0);
   assert.equal(stored.getText().toString(), doc.getText().toString());
 });
+
+test("a position covers the entries that are read while a destroyed provider leaves", () => {
+  const doc = new Y.Doc();
+  const unsaved = new Unsaved(doc, "room", new Changes(doc, "room", () => undefined));
+  const author = new Y.Doc();
+  author.getText().insert(0, "late");
+  unsaved.stop();
+  unsaved.apply([{ type: "entry", value: Y.encodeStateAsUpdate(author), position: "1.1" }], assert.fail);
+  assert.ok(unsaved.stored.ids.insertions.has({ client: author.clientID, start: 0, end: 4 }));
+});

@@ -75,13 +75,14 @@ export function useYjs(
 ): UseYjsResult {
   const shown = useDocument(name, { given: given ?? awareness?.doc, preloaded, store: options.store });
   const { doc } = shown;
-  const source = useMemo(() => runtime && { runtime, doc, awareness, cache }, [runtime, doc, awareness, cache]);
+  const source = useMemo(() => runtime && { runtime, doc, awareness }, [runtime, doc, awareness]);
   const [failure, setFailure] = useState<{ provider: HyrouteProvider; error: HyrouteError }>();
   const [earlier, reportEarlier] = useEarlierError(name);
   const { value: provider, error } = useResource(
     source && name ? source : undefined,
-    JSON.stringify([name, options]),
-    async ({ runtime, doc, awareness, cache }, signal) => {
+    // A cache belongs to its document, so it may be a new object in each render.
+    JSON.stringify([name, options, !!cache]),
+    async ({ runtime, doc, awareness }, signal) => {
       const place = { runtime, name: name!, secret: options.secret };
       const provider = new HyrouteProvider(runtime, place.name, doc, { ...options, awareness, cache });
       // What an earlier runtime could not save is still in this document.

@@ -47,7 +47,7 @@ export class CachedPosition {
 
   /** Finds the position to read from. It returns a promise only if it must wait for the cache. */
   restore(): Promise<void> | undefined {
-    if (this.#unsaved.stored.position) return undefined;
+    if (this.#unsaved.opened) return undefined;
     if (this.#cache) return this.#read(this.#cache).then((text) => this.#adopt(text));
     this.#adopt(undefined);
     return undefined;
@@ -74,8 +74,8 @@ export class CachedPosition {
   }
 
   #adopt(cached: unknown): void {
-    const { doc, stored } = this.#unsaved;
-    if (stored.position) return;
+    const { doc, opened } = this.#unsaved;
+    if (opened) return;
     const state = LogState.latestIn(doc, [cached, recent.get(this.#key), preloadedState(doc)]);
     if (state) this.#unsaved.adopt(state);
   }

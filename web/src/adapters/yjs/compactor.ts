@@ -2,7 +2,7 @@ import { encodeStateAsUpdate } from "yjs";
 import type { Timer } from "../../base/async.ts";
 import { slowestRate } from "../../base/backlog.ts";
 import type { RoomLog, RoomLogItem } from "../../index.ts";
-import { clocksOf, holdsBack } from "./contents.ts";
+import { clocksOf, contentsOfDocument, holdsBack } from "./contents.ts";
 import { historyOf } from "./log-entries.ts";
 import { indexOf } from "./log-state.ts";
 import { makeSnapshot, readAll, type Snapshot } from "./snapshot.ts";
@@ -145,6 +145,7 @@ export class Compactor {
     const { doc, stored, serial } = unsaved;
     const { position, payers } = stored;
     if (!position || holdsBack(doc) || (this.#needsPayers && !payers)) return undefined;
+    const contents = contentsOfDocument(doc);
     const update = encodeStateAsUpdate(doc);
     const value = payers?.appendTo(update, doc, clocksOf(doc)) ?? update;
     const items: RoomLogItem[] = [{ type: "snapshot", value, position }];
@@ -153,7 +154,8 @@ export class Compactor {
     const stopRecording = unsaved.record(items);
     await this.#hooks.readBack(() => isSaved() && indexOf(stored.position!) >= end);
     stopRecording();
-    if (!isSaved() || unsaved.stored !== stored) return undefined;
+    // The IDs decide, because an edit after the provider's end is not pending.
+    if (unsaved.stored !== stored || !stored.ids.has(contents)) return undefined;
     const snapshot = makeSnapshot(items, historyOf(doc));
     // The copy may have history for which the log had no room.
     return snapshot.value.length <= this.#logSize ? snapshot : undefined;

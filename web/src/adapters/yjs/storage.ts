@@ -153,6 +153,7 @@ export class Storage {
     if (this.#halted || (this.#leaving && this.#unsaved.reader)) return;
     this.#unsaved.reader?.halt();
     this.#unsaved.reader = this;
+    this.#unsaved.opened = true;
     this.log = log;
     this.#writer = new LogWriter(this.#room, log, this.#unsaved, this.awaited, {
       readBack: (done) => this.#readBack(done),
@@ -232,11 +233,6 @@ export class Storage {
     return id !== 0 && id !== stored.checkedSnapshot;
   }
 
-  /** Only the whole log tells whether a cached or preloaded copy has what was erased since. */
-  #mayHaveErased(items: RoomLogItem[]): boolean {
-    return this.#unsaved.unconfirmed && items.some(({ type }) => type === "erased" || type === "gap");
-  }
-
   async #follow(number: number, signal: AbortSignal): Promise<void> {
     let current = false;
     const items: RoomLogItem[] = [];
@@ -246,7 +242,7 @@ export class Storage {
       // The application sees what was stored as one change.
       current ||= item.type === "current";
       if (!current) continue;
-      if (this.#hasSkippedSnapshot() || this.#mayHaveErased(items)) return this.#readAnew();
+      if (this.#hasSkippedSnapshot()) return this.#readAnew();
       const outdated = verifyPreloaded(this.#unsaved.doc, this.#unsaved.stored, items, this.#room.name);
       if (outdated) return this.#fail(outdated);
       this.#readBytes = this.log!.info.entryBytes;

@@ -50,8 +50,8 @@ export function isCounted({ change, optional }: Pending): boolean {
 export class Unsaved {
   /** What has been read from the log. It is replaced when the log must be read anew. */
   stored = new LogState();
-  /** The node has yet to accept the position, which is from an earlier provider. */
-  unconfirmed = false;
+  /** The log has been opened, so it is too late for `adopt`. */
+  opened = false;
   /** Called when the log has been read further. */
   advanced: (() => void) | undefined;
   /** Who reads the log. An earlier membership may still be saving when the next one begins. */
@@ -69,6 +69,9 @@ export class Unsaved {
   /** Somebody is saving or awaiting the transactions up to this serial number, so their records must not grow. */
   #fixed = 0;
   #changed = false;
+  #stopped = false;
+  /** The node has yet to accept the position, which is from an earlier provider. */
+  #unconfirmed = false;
   /** By the serial number of the last transaction that they wait for. */
   readonly #waiting = new Map<number, Deferred<void>>();
   /** A transaction that has nothing but what the log has. */
@@ -152,7 +155,7 @@ export class Unsaved {
   /** Has the log read from a later position than its start. The document must have all that `state` lists. */
   adopt(state: LogState): void {
     this.stored = state;
-    this.unconfirmed = true;
+    this.#unconfirmed = true;
   }
 
   /** Adds the items that are read from now on to a list, until the result is called. */
@@ -182,13 +185,14 @@ export class Unsaved {
     transactRemotely(doc, this.#origin, applyAll);
     this.#fromLog = undefined;
     // Decoding takes as long as applying, and is needed only for what the transaction does not show.
-    if (hadPending || holdsBack(doc)) for (const update of updates) stored.ids.add(contentsOfUpdate(update));
+    const isShown = !hadPending && !holdsBack(doc) && !this.#stopped;
+    if (!isShown) for (const update of updates) stored.ids.add(contentsOfUpdate(update));
   }
 
   /** Notes that the log is usable up to a position, with all that was applied. */
   reached(position: string): void {
     this.stored.position = position;
-    this.unconfirmed = false;
+    this.#unconfirmed = false;
     this.advanced?.();
     // By client, the first clock that a reader of the log could not apply.
     const missing: Clocks = new Map();
@@ -213,9 +217,9 @@ export class Unsaved {
     const insertions = inDocument(this.stored.ids.insertions);
     const deletions = inDocument(this.stored.ids.deletions);
     // Then all that the document has is still pending.
-    const wasUnconfirmed = this.unconfirmed;
+    const wasUnconfirmed = this.#unconfirmed;
     this.stored = new LogState();
-    this.unconfirmed = false;
+    this.#unconfirmed = false;
     if (wasUnconfirmed || insertions.length + deletions.length === 0) return;
     const own = this.#changed;
     const change = writes || own ? this.#changes.add() : Infinity;
@@ -226,6 +230,7 @@ export class Unsaved {
   }
 
   stop(): void {
+    this.#stopped = true;
     this.doc.off("update", this.#updated);
   }
 
