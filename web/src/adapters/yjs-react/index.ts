@@ -17,7 +17,7 @@ import { useDocument } from "./use-document.ts";
 /** Options of `useYjs`. */
 export interface UseYjsOptions extends ProviderOptions {
   /** The document to share. By default the hook makes one for each name. */
-  doc?: Doc;
+  doc?: Doc | undefined;
   /**
    * With `store`: what a server has read with `GET logs/NAME.yjs`. The document has it from the first render on. If the
    * log has been deleted since, the hook returns a new document.
@@ -71,7 +71,7 @@ const shared = new WeakSet<Doc>();
 export function useYjs(
   runtime: Runtime | null | undefined,
   name: string | null | undefined,
-  { doc: given, awareness, preloaded, ...options }: UseYjsOptions = {},
+  { doc: given, awareness, cache, preloaded, ...options }: UseYjsOptions = {},
 ): UseYjsResult {
   const shown = useDocument(name, { given: given ?? awareness?.doc, preloaded, store: options.store });
   const { doc } = shown;
@@ -80,10 +80,11 @@ export function useYjs(
   const [earlier, reportEarlier] = useEarlierError(name);
   const { value: provider, error } = useResource(
     source && name ? source : undefined,
-    JSON.stringify([name, options]),
+    // A cache belongs to its document, so it may be a new object in each render.
+    JSON.stringify([name, options, !!cache]),
     async ({ runtime, doc, awareness }, signal) => {
       const place = { runtime, name: name!, secret: options.secret };
-      const provider = new HyrouteProvider(runtime, place.name, doc, { ...options, awareness });
+      const provider = new HyrouteProvider(runtime, place.name, doc, { ...options, awareness, cache });
       // What an earlier runtime could not save is still in this document.
       if (shared.has(doc) && !given) reportEarlier(undefined);
       shared.add(doc);

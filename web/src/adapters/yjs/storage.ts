@@ -4,7 +4,8 @@ import { slowestRate } from "../../base/backlog.ts";
 import type { HyrouteError } from "../../base/errors.ts";
 import type { Member, Room, RoomLog, RoomLogItem } from "../../index.ts";
 import { AwaitedEntries } from "./awaited-entries.ts";
-import { isEssential } from "./log-entries.ts";
+import type { IdSet } from "./id-set.ts";
+import { encodeRanges, isEssential, largeUpdate } from "./log-entries.ts";
 import { LogWriter } from "./log-writer.ts";
 import { verifyPreloaded } from "./preloaded.ts";
 import { damaged } from "./snapshot.ts";
@@ -16,8 +17,8 @@ const readBackTime = 5000;
 // On a long link, entries wait for their session's window to grow, while the socket shows no backlog. They get so many
 // round trips, and the time that the slowest link would need for them.
 const readBackRoundTrips = 16;
-// In bytes. A smaller update costs little if another member stores it too.
-const largeUpdate = 8 << 10;
+// In milliseconds.
+const sameMoment = 50;
 const finalReasons = /^(?:log-damaged|log-deleted|wrong-secret)$/;
 
 export interface StorageHooks {
@@ -27,6 +28,8 @@ export interface StorageHooks {
   loaded(found: boolean): void;
   /** Whether another member would store any edit before this one has to. */
   othersStore(): boolean;
+  /** How many members would compact the log before this one. */
+  rank(): number;
   /** The node has refused an entry, so the others must not wait for it. */
   withdrawPromises(): void;
   failed(error: HyrouteError): void;
@@ -49,10 +52,13 @@ export class Storage {
   #begun = 0;
   #caughtUp = 0;
   #wanted = 0;
+  #begunAt = -Infinity;
   #progress = deferred();
   // The size of the log's entries when the last one was read.
   #readBytes = 0;
   #loading = true;
+  // A read has reached the end since the last `suspend`.
+  #following = false;
   #offeredContent = false;
   #promised = false;
   #leaving = false;
@@ -65,15 +71,26 @@ export class Storage {
     this.awaited = new AwaitedEntries(room, unsaved, hooks.othersStore);
   }
 
+  /** What the log has. Undefined while the log may have lost some of that. */
+  get stored(): IdSet | undefined {
+    return this.#following && !this.#loading && !this.#halted ? this.#unsaved.stored.ids : undefined;
+  }
+
   start(): void {
     this.#opening = this.#open().catch((error) => this.#fail(error));
   }
 
   /** Reads to the end again, because something may have been missed. */
   refresh(): void {
-    if (!this.#writer) return;
-    this.#wanted = this.#begun + 1;
-    if (this.#caughtUp === this.#begun) this.#read();
+    // The events of a return to the room come together, and one read serves all.
+    const hasJustBegun = this.#caughtUp < this.#begun && performance.now() < this.#begunAt + sameMoment;
+    if (!hasJustBegun) this.#readAgain();
+  }
+
+  /** Stops following until `refresh`. On a new socket, both reads would otherwise download what was missed. */
+  suspend(): void {
+    this.#following = false;
+    if (this.#writer && this.#caughtUp === this.#begun) this.#reading.abort();
   }
 
   /** A member was lost, or messages were missed. */
@@ -96,12 +113,22 @@ export class Storage {
     return promises;
   }
 
+  /** If much is unsaved, as after a time offline, it saves at once, and resolves when that has ended either way. */
+  saveIfLarge(): Promise<void> | undefined {
+    const unsaved = this.#unsaved;
+    if (!unsaved.firstCounted || !this.#writer?.willSave || this.#room.self.readOnly) return undefined;
+    const { insertions, deletions } = unsaved.select(unsaved.needed());
+    if (encodeRanges(unsaved.doc, insertions, deletions).length <= largeUpdate) return undefined;
+    return unsaved.wait().catch(() => undefined);
+  }
+
   /** There is more to save, somebody waits for it, or the member's `readOnly` has changed. */
   schedule(): void {
     this.#writer?.schedule();
   }
 
   async handOver(): Promise<void> {
+    if (this.#reading.signal.aborted) this.refresh();
     if (!this.#writer && this.#unsaved.firstCounted) await this.#opening;
     await this.#writer?.handOver();
   }
@@ -126,10 +153,12 @@ export class Storage {
     if (this.#halted || (this.#leaving && this.#unsaved.reader)) return;
     this.#unsaved.reader?.halt();
     this.#unsaved.reader = this;
+    this.#unsaved.opened = true;
     this.log = log;
     this.#writer = new LogWriter(this.#room, log, this.#unsaved, this.awaited, {
       readBack: (done) => this.#readBack(done),
       catchUp: () => this.#catchUp(),
+      rank: this.#hooks.rank,
       refused: () => this.#withdrawPromises(),
       failed: (error) => (finalReasons.test(error.reason ?? "") ? this.#fail(error) : this.#hooks.failed(error)),
     });
@@ -142,16 +171,22 @@ export class Storage {
     this.#promised = false;
   }
 
+  #readAgain(): void {
+    if (!this.#writer) return;
+    this.#wanted = this.#begun + 1;
+    if (this.#caughtUp === this.#begun) this.#read();
+  }
+
   #catchUp(): Promise<void> {
     const done = this.#readUntil(() => false);
-    this.refresh();
+    this.#readAgain();
     return done;
   }
 
   async #readBack(done: () => boolean): Promise<void> {
     const unread = Math.max(0, this.log!.info.entryBytes - this.#readBytes);
     const limit = readBackTime + readBackRoundTrips * this.#room.progress().roundTrip + unread / slowestRate;
-    const timer = new StallTimer(this.#room, limit, () => this.refresh());
+    const timer = new StallTimer(this.#room, limit, () => this.#readAgain());
     await this.#readUntil(done);
     timer.stop();
   }
@@ -171,6 +206,7 @@ export class Storage {
     if (this.#halted) return;
     this.#reading.abort();
     this.#reading = new AbortController();
+    this.#begunAt = performance.now();
     const { signal } = this.#reading;
     this.#follow(++this.#begun, signal).then(
       () => signal.aborted || this.halt(),
@@ -191,22 +227,23 @@ export class Storage {
 
   /** A snapshot that no provider has made may lack what this member has read, and a newcomer would get only that. */
   #hasSkippedSnapshot(): boolean {
-    const [unsaved, id] = [this.#unsaved, this.log!.uncheckedSnapshot];
-    if (!unsaved.position) unsaved.checkedSnapshot = id;
-    return id !== 0 && id !== unsaved.checkedSnapshot;
+    const { stored } = this.#unsaved;
+    const id = this.log!.uncheckedSnapshot;
+    if (!stored.position) stored.checkedSnapshot = id;
+    return id !== 0 && id !== stored.checkedSnapshot;
   }
 
   async #follow(number: number, signal: AbortSignal): Promise<void> {
     let current = false;
     const items: RoomLogItem[] = [];
-    for await (const item of this.log!.read({ after: this.#unsaved.position, signal })) {
+    for await (const item of this.log!.read({ after: this.#unsaved.stored.position, signal })) {
       if (signal.aborted) return;
       items.push(item);
       // The application sees what was stored as one change.
       current ||= item.type === "current";
       if (!current) continue;
       if (this.#hasSkippedSnapshot()) return this.#readAnew();
-      const outdated = verifyPreloaded(this.#unsaved.doc, items, this.#room.name);
+      const outdated = verifyPreloaded(this.#unsaved.doc, this.#unsaved.stored, items, this.#room.name);
       if (outdated) return this.#fail(outdated);
       this.#readBytes = this.log!.info.entryBytes;
       this.#apply(items.splice(0));
@@ -221,6 +258,7 @@ export class Storage {
   #reachedEnd(number: number): void {
     this.#caughtUp = number;
     this.#loading = false;
+    this.#following = true;
     this.#writer!.resume();
     if (this.#wanted > number) this.#read();
     if (!this.#leaving) this.#hooks.loaded(this.log!.info.id !== 0);
@@ -250,7 +288,7 @@ export class Storage {
     if (items.some(({ type }) => type !== "current")) {
       unsaved.apply(items, (item, why) => {
         error ??= damaged(why, `the log of the room ${this.#room.name}`);
-        fatal ||= isEssential(item, item === items[0] && !unsaved.position);
+        fatal ||= isEssential(item, item === items[0] && !unsaved.stored.position);
       });
     }
     if (error && (fatal || (this.#loading && unsaved.doc.store.clients.size === 0))) throw error;
