@@ -37,11 +37,13 @@ func checkLostReply(t *testing.T, afterLoss func(*host.Runtime), want time.Durat
 		time.AfterFunc(time.Second, func() { afterLoss(client) })
 		send(t, client, "job")
 		host.WantElapsed(t, start, want)
-		for first := <-requests; len(requests) > 0; {
-			if bytes.Equal(<-requests, first) {
+		first := <-requests
+		repeat := bytes.Replace(first, []byte(`"try":1`), []byte(`"try":2`), 1)
+		for len(requests) > 0 {
+			if later := <-requests; bytes.Equal(later, repeat) && !bytes.Equal(later, first) {
 				return
 			}
 		}
-		t.Error("the send was not repeated with the same ID")
+		t.Error("the send was not repeated with the same ID, as a second try")
 	})
 }

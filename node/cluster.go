@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"encoding/binary"
 	"time"
 
@@ -45,6 +46,7 @@ func (n *Node) joinCluster() error {
 		return err
 	}
 	n.tasks.start(func() { n.reconciler.Run(n.tasks.done()) })
+	n.tasks.startUntilStop(func(ctx context.Context) { n.heartbeats.run(ctx, n.mesh.Timeout()/2) })
 	return nil
 }
 

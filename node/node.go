@@ -43,6 +43,7 @@ type Node struct {
 	allocations *allocationTable
 	wakeups     *wakeups
 	excuses     *lag.Excuses
+	heartbeats  heartbeats
 	uploads     upload.Gate
 	feeds       *fanout.Hub
 

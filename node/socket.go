@@ -39,9 +39,9 @@ type socket struct {
 	closing  atomic.Pointer[closeFrame]
 
 	// Only the reader goroutine uses these fields.
-	in         *buffer
-	lastSize   int // size of the previous message, as an estimate for the next
-	heartbeats sync.Once
+	in             *buffer
+	lastSize       int // size of the previous message, as an estimate for the next
+	getsHeartbeats bool
 }
 
 func newSocket(c *client, conn *websocket.Conn, tcp *corkedConn) (*socket, *sendBuffer) {
@@ -70,7 +70,7 @@ type closeFrame struct {
 func (s *socket) read() error {
 	c := s.client
 	s.ticker = time.AfterFunc(math.MaxInt64, s.tick) // assigned before it can fire
-	s.ticker.Reset(c.node.config.Limits.PingEvery)
+	s.ticker.Reset(untilTick(c.node.config.Limits.PingEvery))
 	for {
 		kind, err := s.receive()
 		if err != nil {
@@ -223,12 +223,21 @@ func (s *socket) tick() {
 	}
 	defer c.node.tasks.leave()
 	c.settings.renew() // before the timer is reset, so that the next tick cannot send the same update
-	s.ticker.Reset(c.node.config.Limits.PingEvery)
+	s.ticker.Reset(untilTick(c.node.config.Limits.PingEvery))
 	heard := s.liveness.tick()
 	c.progress.review(heard)
 	if !heard {
 		s.out.ping([]byte(livenessPing))
 	}
+}
+
+// untilTick shortens a long interval so that it ends on a whole second. The timers of many sockets then wake the process
+// once.
+func untilTick(interval time.Duration) time.Duration {
+	if interval < 5*time.Second {
+		return interval
+	}
+	return interval - time.Duration(time.Now().Nanosecond())
 }
 
 func (s *socket) pong(payload []byte) {
@@ -381,25 +390,5 @@ func (s *socket) writeInline() {
 	}()
 }
 
-var heartbeat = []byte(`{"id":0,"type":"update","from":"` + sessionURL + `","to":"` + clientURL + `","body":{}}`)
-
 // inProcess reports whether the client runs in this process.
 func (s *socket) inProcess() bool { return memnet.IsPipe(s.tcp.LocalAddr().Network()) }
-
-// enableHeartbeats grants a client's request for heartbeats, which are sent only in a cluster.
-func (s *socket) enableHeartbeats() {
-	if s.client.node.clustered() {
-		s.heartbeats.Do(s.startHeartbeats)
-	}
-}
-
-// startHeartbeats sends periodic heartbeats, so that a client can tell an idle node from a dead one. Browsers do not
-// expose WebSocket pings.
-func (s *socket) startHeartbeats() {
-	time.AfterFunc(s.client.node.mesh.Timeout()/2, func() {
-		s.out.urgent(websocket.MessageText, heartbeat)
-		if !s.gone.Load() {
-			s.startHeartbeats()
-		}
-	})
-}

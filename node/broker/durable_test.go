@@ -63,8 +63,9 @@ func TestDeadLetterKeepsEveryFieldAndItsOrigin(t *testing.T) {
 		Mandatory: true, Durable: true, BodyInAMQP: true, priority: -2, Timestamp: -5, DeliverAt: 7, AMQP: sections,
 		Expires: time.UnixMilli(1 << 50), Headers: []Header{{"k", "1"}}, Types: []PropertyType{IntProperty},
 	}
+	unstored := []string{"failure", "Bulk", "arrival", "Repeated"} // a send sets them, or a delivery stores them
 	for field, value := range reflect.ValueOf(*m).Fields() {
-		if value.IsZero() && field.Name != "failure" && field.Name != "Bulk" && field.Name != "arrival" { // a send sets it
+		if value.IsZero() && !slices.Contains(unstored, field.Name) {
 			t.Errorf("Message.%s is not covered: store it, or list it here", field.Name)
 		}
 	}

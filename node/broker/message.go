@@ -31,6 +31,8 @@ type Message struct {
 	// Mandatory makes a send to an Abandoned topic fail with ErrNoAddress. It is for senders that did not ask for a
 	// topic.
 	Mandatory bool
+	// Repeated says that the sender may have sent the message before. Its deliveries have Again from the start.
+	Repeated bool
 
 	Durable    bool           // the sender asked for persistence; a durable broker stores messages either way
 	BodyInAMQP bool           // Body is a slice of the AMQP field, and takes no memory of its own

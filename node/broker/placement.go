@@ -110,7 +110,7 @@ func (p *placement) admit(r journal.Request) error {
 	if err != nil {
 		return err
 	}
-	d := &Delivery{Message: m, Matched: p.matched, Giver: q, charge: p.charge(r.QuotaKey)}
+	d := &Delivery{Message: m, Matched: p.matched, Again: m.Repeated, Giver: q, charge: p.charge(r.QuotaKey)}
 	q.capacity.recent().in++
 	if p.stored() {
 		recordMessage(ticket, d)

@@ -52,6 +52,47 @@ func TestSendsAreStoredOnceAndInOrderAcrossACrash(t *testing.T) {
 	})
 }
 
+func TestAPublishThatStoresNothingWritesNothingAndItsRepeatIsMarked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := &journaltest.Log{}
+		s, p := restoreService(t, log)
+		subscribe := func() {
+			q := message.DestinationRequest{Do: "consume", At: "topic:///t", To: me + "/destinations/c", Credit: 9}
+			if code := ask(t, s, me+"/destinations", q); code != 200 {
+				t.Fatalf("subscribing got %d", code)
+			}
+		}
+		writes := func(at, id string, try int) uint64 {
+			before := broker.JournalOf(s.Broker).Writes()
+			request := fmt.Appendf(nil, `{"do":"send","at":%q,"id":%q,"try":%d}`+"\n%[2]s", at, id, try)
+			answered := make(chan uint64, 1)
+			s.Handle(from, request, func(code uint64, _ message.DestinationAnswer) { answered <- code })
+			if code := <-answered; code != 200 {
+				t.Fatalf("%s got %d", id, code)
+			}
+			return broker.JournalOf(s.Broker).Writes() - before
+		}
+		subscribe()
+		if n := writes("topic:///t", "new", 1); n != 0 {
+			t.Errorf("a publish to a plain subscriber wrote %d entries", n)
+		}
+		writes("topic:///t", "new", 2)
+		writes("topic:///t", "old client", 0)
+		writes("queue:///q", "job", 1)
+		expect(t, p.taken(), "c new", "c old client")
+
+		s, p = restoreService(t, log.Crash())
+		subscribe()
+		writes("topic:///t", "new", 2)
+		writes("topic:///t", "old client", 0)
+		writes("topic:///t", "next", 1)
+		writes("queue:///q", "job", 2)
+		writes("queue:///q", "lost job", 2)
+		consume(t, s, me, "d", "", "q", 9)
+		expect(t, p.taken(), "c new again", "c next", "d job", "d lost job")
+	})
+}
+
 func TestNewSendsDoNotPushOutRecoveredIDs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := &journaltest.Log{}

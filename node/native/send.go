@@ -8,6 +8,7 @@ import (
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/protocol/nativewire"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
+	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -58,18 +59,30 @@ func (r *request) store(to destinations.Resolution, confirm sendResult) {
 	} else if key := keyOf(id); r.service.ids.storedEarlier(key) {
 		confirm(to.Destination.String(), nil)
 	} else {
-		r.service.sends.once(id, func(done sendResult) { put(r.storeID(key, done)) }, confirm)
+		r.service.sends.once(id, func(done sendResult) { put(r.storeID(to, key, done)) }, confirm)
 	}
 }
 
-// storeID arranges for the request's ID to be stored with its message. It returns a wrapper of done that deletes the ID
-// again if a peer node refuses the message.
-func (r *request) storeID(key requestKey, done sendResult) sendResult {
+// marksRepeats reports whether subscribers can be told that a send may be a repeat.
+func marksRepeats(r *request, to destinations.Resolution) bool {
+	return r.Try > 0 && to.Host == "" && to.Routing == address.Multicast && to.Queue == ""
+}
+
+// storeID arranges for the request's ID to be stored with its message, unless that is a publish which stores nothing. It
+// returns a wrapper of done that deletes the ID again if a peer node refuses the message.
+func (r *request) storeID(to destinations.Resolution, key requestKey, done sendResult) sendResult {
 	var entry *journal.Entry
-	r.record = func() { entry = r.service.ids.add(key) }
+	ids := r.service.ids
+	before := ids.journal.Writes()
+	r.record = func() {
+		// A write of another sender costs only a needless ID.
+		if !marksRepeats(r, to) || ids.journal.Writes() != before {
+			entry = ids.add(key)
+		}
+	}
 	return func(at string, err error) {
 		if err != nil && !errors.Is(err, journal.ErrStopped) {
-			r.service.ids.journal.Delete(entry)
+			ids.journal.Delete(entry)
 		}
 		done(at, err)
 	}
@@ -85,6 +98,7 @@ func (r *request) put(to destinations.Resolution, retry bool, done sendResult) {
 	}
 	m.To = to.Destination
 	m.Mandatory = to.Adopted
+	m.Repeated = r.Try > 1 && marksRepeats(r, to)
 	broker.Commit(r.service.Broker, broker.Batch{Sends: []*broker.Message{m}, Record: r.record}, func(err error) {
 		if !retry || !errors.Is(err, broker.ErrNoAddress) {
 			done(m.To.String(), err)

@@ -140,6 +140,8 @@ func (s *Service) login(runtime address.Address) (*auth.Login, error) {
 type request struct {
 	message.DestinationRequest
 	AfterID string `json:"afterId"` // see sendOrder
+	// Try is 1 for a send, and 2 for one that may have arrived before. Clients up to 0.8.0 leave it out.
+	Try int `json:"try"`
 
 	service *Service
 	runtime address.Address

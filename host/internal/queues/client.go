@@ -159,8 +159,17 @@ func (cl *Client) Browse(ctx context.Context, at, selector string) iter.Seq2[*me
 
 // outgoing encodes a request. The client's endpoint must already be open.
 func (cl *Client) outgoing(request *message.DestinationRequest, body []byte) layer.Outgoing {
+	return cl.outgoingTry(request, body, 0)
+}
+
+// outgoingTry is outgoing for a send, with 1 for its first try and 2 for one that may repeat it.
+func (cl *Client) outgoingTry(request *message.DestinationRequest, body []byte, try int) layer.Outgoing {
 	from, _ := cl.endpoint()
-	head, _ := json.Marshal(request) // it has only strings, integers and booleans
+	fields := struct {
+		*message.DestinationRequest
+		Try int `json:"try,omitempty"`
+	}{request, try}
+	head, _ := json.Marshal(fields) // it has only strings, integers and booleans
 	content := append(append(head, '\n'), body...)
 	return layer.Outgoing{From: from.Address(), To: cl.service(), RelayOnly: true, Body: content}
 }

@@ -57,7 +57,11 @@ func (cl *Client) Ask(
 	}
 	ctx, cancel := cl.withDeadline(ctx, request) // one deadline for all tries
 	defer cancel()
-	m := cl.outgoing(request, body)
+	try := 0
+	if isSend(request) && request.ID != "" {
+		try = 1
+	}
+	m := cl.outgoingTry(request, body, try)
 	switch _, bounded := ctx.Deadline(); {
 	case isSend(request):
 	case !bounded:
@@ -75,6 +79,10 @@ func (cl *Client) Ask(
 		failed := explain(request, *layer.ErrorOf(err))
 		maybe = maybe || failed.Maybe
 		failed.Maybe = maybe
+		if maybe && try == 1 {
+			try = 2
+			m.Body = cl.outgoingTry(request, body, try).Body
+		}
 		return failed
 	}, cl.pause)
 	return answer, err

@@ -49,3 +49,29 @@ test("pipelined sends go on after a kill that lost their answers, though their r
   for await (const message of queue.browse()) stored.push(message.value);
   assert.deepEqual(stored, [...sends.keys()]);
 });
+
+test("a publish whose answer a kill has lost arrives again, marked as redelivered", async (t) => {
+  const node = await durableNode(t);
+  const router = await startRouter(t, new URL(node.url).port);
+  const publisher = await open(t, `ws://${router.address}/ws`);
+  const subscribe = async () => {
+    const got = collect();
+    await (await open(t, node.url, { warning: () => undefined })).topic("news").subscribe(got.add);
+    return { got };
+  };
+  await publisher.queue("other").send("opens the session");
+  const before = await subscribe();
+  router.downlink.delay = 5000;
+  const published = publisher.topic("news").publish("once", patient);
+  assert.equal((await before.got)[0].redelivered, false);
+  router.up = false;
+  router.cut();
+  router.downlink.delay = 0;
+  await node.kill();
+  await node.start();
+  const after = await subscribe();
+  router.up = true;
+  await published;
+  const [{ value, redelivered }] = await after.got;
+  assert.deepEqual([value, redelivered], ["once", true]);
+});

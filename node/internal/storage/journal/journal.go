@@ -194,6 +194,13 @@ func (j *Journal) CountBlobs(bytes int64) {
 	j.compactor.blobs += bytes
 }
 
+// Writes counts the entries that were added, changed or moved. If it stays the same, nothing new was stored.
+func (j *Journal) Writes() uint64 {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.table.encoded
+}
+
 // Horizon returns the number of the record that completes all changes and open groups so far. Pass it to Wait.
 func (j *Journal) Horizon() uint64 {
 	j.mu.Lock()

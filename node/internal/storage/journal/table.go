@@ -25,6 +25,7 @@ type table struct {
 	paged           int   // the number of paged entries
 	end             int64 // the size of all sealed records
 	pending         []byte
+	encoded         uint64 // the number of versions that were added to records
 }
 
 func newTable(segmentSize int64) table {
@@ -37,6 +38,7 @@ func (t *table) encode(id uint64, kind Kind, data []byte, value Value) uint32 {
 	start := len(t.pending)
 	t.pending = AppendChange(t.pending, id, kind, data, value)
 	t.current.unstored = true
+	t.encoded++
 	return uint32(len(t.pending) - start)
 }
 

@@ -298,12 +298,12 @@ export class DestinationService implements Layer {
   async #post(at: string, head: Head, body: Uint8Array, message: Outgoing): Promise<void> {
     const { due, signal } = message;
     const place = this.#sends.add();
-    const encode = (): Uint8Array => {
+    const encode = (maybe: boolean): Uint8Array => {
       message.posted = true;
       if (message.role === "request")
         head.ttl = Math.min(message.ttl || Infinity, Math.max(1, Math.floor(due - this.#port.now())));
       // The ID lets the node recognise a retry.
-      return concat([line({ ...head, id: place.id, afterId: place.previous?.id }), body]);
+      return concat([line({ ...head, id: place.id, afterId: place.previous?.id, try: maybe ? 2 : 1 }), body]);
     };
     const pause = (): Promise<void> => this.#sends.turn(place);
     try {

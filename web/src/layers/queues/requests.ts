@@ -35,7 +35,8 @@ interface Attempts {
   /** Of an application's send, which fails at `due`. Other attempts go on for as long as they make progress. */
   readonly place?: Place;
   readonly signal?: AbortSignal | undefined;
-  encode(): Uint8Array;
+  /** `maybe` says that an earlier attempt may have arrived. */
+  encode(maybe: boolean): Uint8Array;
   pause(): Promise<void>;
 }
 
@@ -110,7 +111,7 @@ export class Requests {
     for (let retries = 0; ; retries++) {
       const deadline = due - this.#port.now();
       if (deadline <= 0) throw rejection("expired", at, maybe, this.#port.node().error);
-      const value = encode();
+      const value = encode(maybe);
       try {
         if (this.ended) throw this.ended;
         const message = { ...this.#message(value), deadline, fixed: isSend, signal };
