@@ -38,13 +38,45 @@ func TestLinksLeadSomewhere(t *testing.T) {
 	}
 }
 
+// A comment or message that cites a page or its heading must not outlive it.
+func TestSourcesCiteWhatExists(t *testing.T) {
+	lineBreak := regexp.MustCompile(`\n\s*(?://|\*) `)
+	citation := regexp.MustCompile(`\b(docs/[a-z/-]+\.md)(?:#([a-z0-9-]+)|, "([A-Z][^"]*)"|, ([A-Z][a-z ]*)[).])?`)
+	number := regexp.MustCompile(`^\d+-`)
+	for _, name := range files(t) {
+		if !isSource(name) {
+			continue
+		}
+		text := lineBreak.ReplaceAllString(string(read(t, name)), " ")
+		for _, m := range citation.FindAllStringSubmatch(text, -1) {
+			page, cited := m[1], anchor(m[2]+m[3]+m[4])
+			if _, err := os.Stat(page); err != nil {
+				// The site's build makes this page from docs/README.md.
+				if page != "docs/index.md" {
+					t.Errorf("%s: nothing is at %s", name, page)
+				}
+				continue
+			}
+			isCited := func(heading string) bool { return heading == cited || number.ReplaceAllString(heading, "") == cited }
+			if cited != "" && !slices.ContainsFunc(headings(t, page), isCited) {
+				t.Errorf("%s: %s has no heading #%s", name, page, cited)
+			}
+		}
+	}
+}
+
+// anchor is a heading as links name it.
+func anchor(heading string) string {
+	words := regexp.MustCompile(`[^\p{L}\p{N} -]`).ReplaceAllString(strings.ToLower(heading), "")
+	return strings.ReplaceAll(words, " ", "-")
+}
+
 // headings are those of a page, as links name them.
 func headings(t *testing.T, name string) (all []string) {
 	t.Helper()
 	text := read(t, name)
 	for _, m := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(string(text), -1) {
-		heading := regexp.MustCompile(`[^\p{L}\p{N} -]`).ReplaceAllString(strings.ToLower(m[1]), "")
-		all = append(all, strings.ReplaceAll(heading, " ", "-"))
+		all = append(all, anchor(m[1]))
 	}
 	return all
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// Feeds returns the hub through which the node's room services write to their members' sockets.
+// Feeds returns the hub through which the node writes the feeds of rooms, topics and logs to its clients' sockets.
 func (n *Node) Feeds() *fanout.Hub { return n.feeds }
 
 // feedDirectory implements fanout.Directory.

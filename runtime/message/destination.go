@@ -8,8 +8,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// This file defines the messages about queues and topics between a runtime and its node (docs/internals/protocol.md,
-// Requests for queues and topics). Each is a JSON object. A message's body follows the object after a line feed.
+// This file defines the messages about queues and topics between a runtime and its node
+// (docs/internals/queue-protocol.md). Each is a JSON object. A message's body follows the object after a line feed.
 
 // Properties is the metadata of a message to a destination.
 type Properties struct {

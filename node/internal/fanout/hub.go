@@ -61,7 +61,7 @@ type Packet struct {
 	Records [][]byte
 }
 
-// A Hub carries the feeds of all room services of a node. Its methods are safe for concurrent use.
+// A Hub carries the feeds of all rooms, topics and logs of a node. Its methods are safe for concurrent use.
 type Hub struct {
 	directory Directory
 	forwarder *forwarder // nil on a single node

@@ -5,7 +5,7 @@ const marker = 0;
 const textOpcode = 1;
 const headerSize = 5;
 
-/** Splits what the node packed into one WebSocket message (docs/cloudflare.md, "Protocol"). */
+/** Splits what the node packed into one WebSocket message (docs/internals/worker-protocol.md). */
 export function* splitBatch(data: SocketData): Generator<SocketData> {
   if (typeof data === "string" || new Uint8Array(data)[0] !== marker) return yield data;
   const view = new DataView(data);

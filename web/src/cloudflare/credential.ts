@@ -1,4 +1,4 @@
-// The signed Authorization header between a node and a worker (docs/cloudflare.md, "Protocol").
+// The signed Authorization header between a node and a worker (docs/internals/worker-protocol.md).
 import { type Bytes, base64url, fromBase64url, utf8 } from "../base/bytes.ts";
 import { HyrouteError, messageOf } from "../base/errors.ts";
 
