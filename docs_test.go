@@ -111,13 +111,13 @@ func TestIndexNamesEveryPage(t *testing.T) {
 	}
 }
 
-// The program in README is the first that people copy.
-func TestReadmeProgramCompiles(t *testing.T) {
+// The backend in the manual is the first program in Go that people copy.
+func TestManualsBackendCompiles(t *testing.T) {
 	tier.Integration(t)
-	readme := read(t, "README.md")
-	program := regexp.MustCompile("(?s)```go\n(package main\n.*?)```").FindSubmatch(readme)
+	page := read(t, "docs/go.md")
+	program := regexp.MustCompile("(?s)## A backend\n.*?```go\n(package main\n.*?)```").FindSubmatch(page)
 	if program == nil {
-		t.Fatal("README.md has no program in Go")
+		t.Fatal("docs/go.md has no backend")
 	}
 	file := filepath.Join(t.TempDir(), "main.go")
 	if err := os.WriteFile(file, program[1], 0o600); err != nil {

@@ -28,7 +28,7 @@ type DirectFailure = p2p.Failure
 
 const noSTUN = "no STUN server is set, so direct connections work only within one network"
 
-// Steps are the numbers of the routing steps that a decision took (docs/internals/rethink.md).
+// Steps are the numbers of the routing steps that a decision took (docs/designs.md).
 type Steps []uint8
 
 // MarshalJSON encodes the steps as an array of numbers instead of base64.

@@ -11,7 +11,7 @@ type step struct {
 	text    string
 }
 
-// stepTexts describes the routing steps (docs/internals/rethink.md). Each row covers the steps from first to last.
+// stepTexts describes the routing steps (docs/designs.md). Each row covers the steps from first to last.
 var stepTexts = []struct {
 	first, last uint8
 	text        string

@@ -6,9 +6,9 @@ import { greeter } from "./readme.mjs";
 import { root } from "./stage.mjs";
 import { putToWork } from "./story.mjs";
 
-test("README.md in Go", (t) =>
+test("the README's program in Go, from docs/go.md", (t) =>
   putToWork(t, async (stage) => {
-    const source = stage.write("main.go", stage.block("README.md", "go", "package main"));
+    const source = stage.write("main.go", stage.block("docs/go.md", "go", "me.Drain()"));
     const binary = join(stage.folder, "hello");
     await promisify(execFile)("go", ["build", "-o", binary, source], { cwd: root });
     return greeter(stage, [binary]);

@@ -8,13 +8,13 @@ import { folder, installTarball, root, run, start } from "./workspace.mjs";
 
 const project = await installTarball("app");
 
-/** Starts a node, and saves the README's first block in that language as a program that connects to it. */
+/** Starts a node, and saves the page's greeter in that language as a program that connects to it. */
 async function extract(t, readme, language, file) {
   const node = await startNode(await freePort());
   t.after(() => node.stop());
   const blocks = [...readFileSync(join(root, readme), "utf8").matchAll(/^```(\w+)\n(.*?)^```/gms)];
-  const example = blocks.find((block) => block[1] === language)?.[2];
-  assert.ok(example?.includes("localhost:8080"), `the first ${language} block must connect to localhost:8080`);
+  const example = blocks.find((block) => block[1] === language && block[2].includes(", this is "))?.[2];
+  assert.ok(example?.includes("localhost:8080"), `the greeter in ${language} must connect to localhost:8080`);
   writeFileSync(file, example.replaceAll("localhost:8080", `localhost:${node.port}`));
 }
 
@@ -31,9 +31,9 @@ for (const readme of ["README.md", "web/README.md"]) {
   });
 }
 
-test("the Go example in README.md", async (t) => {
+test("the same example in docs/go.md", async (t) => {
   const module = folder("go");
-  await extract(t, "README.md", "go", join(module, "main.go"));
+  await extract(t, "docs/go.md", "go", join(module, "main.go"));
   await run(module, ["go", "mod", "init", "hello"]);
   await run(module, ["go", "mod", "edit", "-replace", `github.com/hyroute/hyroute=${root}`]);
   await run(module, ["go", "mod", "tidy"]);

@@ -59,7 +59,7 @@ type UnregisterEndpoint struct {
 	Address   address.Address
 }
 
-// QueryRegistry asks a registry which runtime owns Resource (routing steps 9-14 in docs/internals/rethink.md).
+// QueryRegistry asks a registry which runtime owns Resource (routing steps 9-14 in docs/designs.md).
 type QueryRegistry struct {
 	Job, Stub uint64
 	Registry  address.Address
@@ -147,7 +147,7 @@ type Signal struct {
 }
 
 // DialPeer asks the host to create a peer connection and send its offer (routing steps 18-22 in
-// docs/internals/rethink.md). If Stub already exists, the host resends the offer.
+// docs/designs.md). If Stub already exists, the host resends the offer.
 type DialPeer struct {
 	Stub    uint64
 	Peer    address.Address
@@ -177,7 +177,7 @@ type Routed struct {
 	Stub     uint64
 	Peer     address.Address
 	Reason   string
-	Steps    []uint8 // routing steps (docs/internals/rethink.md)
+	Steps    []uint8 // routing steps (docs/designs.md)
 }
 
 // PathChanged reports that a session prefers a different path.

@@ -1,4 +1,4 @@
-// Package resolver decides where a message goes next. It implements the 25 routing steps of docs/internals/rethink.md
+// Package resolver decides where a message goes next. It implements the 25 routing steps of docs/designs.md
 // (route.go). A Resolver holds the routing tables: local listeners, cached registry entries, the transports to nodes
 // and peers, and the policy.
 //

@@ -2,7 +2,7 @@ package resolver
 
 import "math/bits"
 
-// Steps is the set of routing steps that a decision took: bit n is step n of docs/internals/rethink.md.
+// Steps is the set of routing steps that a decision took: bit n is step n of docs/designs.md.
 type Steps uint64
 
 // Each constant has one bit for each of its steps, shifted to the number of the first.

@@ -109,7 +109,7 @@ func TestEveryStepAndRowIsNamed(t *testing.T) {
 
 // TestStepsAreShown looks whether the page that says where each step is done leads to scenarios that name it.
 func TestStepsAreShown(t *testing.T) {
-	text, err := os.ReadFile("../../docs/internals/rethink.md")
+	text, err := os.ReadFile("../../docs/designs.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +118,7 @@ func TestStepsAreShown(t *testing.T) {
 		named[s.Name] = s.Steps
 	}
 	next := 1
-	for _, row := range regexp.MustCompile(`(?m)^\| (\d+)(?:-(\d+))? \|.*\(\.\./\.\./scenarios/corpus/(.*)\.txt\) \|$`).FindAllStringSubmatch(string(text), -1) {
+	for _, row := range regexp.MustCompile(`(?m)^\| (\d+)(?:-(\d+))? \|.*\(\.\./scenarios/corpus/(.*)\.txt\) \|$`).FindAllStringSubmatch(string(text), -1) {
 		first, last := row[1], cmp.Or(row[2], row[1])
 		if first != fmt.Sprint(next) {
 			t.Errorf("the row after step %d begins with %s", next-1, first)
