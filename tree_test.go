@@ -96,8 +96,8 @@ var mayImport = map[string][]string{
 }
 
 // heavy are standard packages that the machine may not reach. time, os and math/rand because time, randomness and I/O
-// are input; fmt, encoding/json, net/url, log and crypto because of what they weigh in a page (up to 261 KB in brotli,
-// where the whole empty module is 422 KB). A name that ends in / stands for everything below it.
+// are input; fmt, encoding/json, net/url, log and crypto because of what they weigh in a page (up to 261 KB in brotli).
+// A name that ends in / stands for everything below it.
 var heavy = []string{
 	"time", "os", "os/", "fmt", "encoding/json", "net", "net/", "log", "log/", "math/rand", "math/rand/", "crypto", "crypto/",
 	"context", "regexp", "io/fs", "syscall", "text/", "html/",
