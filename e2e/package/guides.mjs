@@ -41,7 +41,7 @@ export function writeExamples(project, pages, ports = {}) {
 }
 
 /**
- * Writes the files of some pages, and runs a durable node for them until the test ends.
+ * Writes the files of some pages and the manual's sign.mjs, and runs a durable node for them until the test ends.
  * @param {import("node:test").TestContext} t
  * @param {string} project
  * @param {string[]} pages
@@ -50,7 +50,7 @@ export function writeExamples(project, pages, ports = {}) {
 export async function follow(t, project, pages, flags = []) {
   const port = await freePort();
   const otherPort = await freePort();
-  writeExamples(project, pages, { 8080: port, 1234: otherPort });
+  writeExamples(project, ["access.md", ...pages], { 8080: port, 1234: otherPort });
   const options = { cwd: project, program: join(project, "hyroute") };
   const node = await new Node(["--listen", `127.0.0.1:${port}`, "--data", `data-${port}`, ...flags], options).start();
   t.after(() => node.stop());
