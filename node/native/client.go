@@ -87,8 +87,7 @@ func (s *Service) currentClient(runtime address.Address, runID string, login *au
 	s.leave(c)
 	c = &client{runtime: runtime, runID: runID, login: &currentLogin{}, consumers: map[string]*consumer{}}
 	c.login.Store(login)
-	node, _ := s.Runtime.(nodeRuntime)
-	c.recheck = &recheck{node: node, runtime: runtime}
+	c.recheck = &recheck{node: s.runtime, runtime: runtime}
 	s.checkPresence(c)
 	c.silence = s.afterSilence(runtime, maxSilence, func() { s.schedule(runtime, c.dropShared) })
 	s.mu.Lock()
@@ -186,7 +185,7 @@ func (s *Service) markAbsent(c *client) {
 	}
 	c.away.Store(true)
 	since := time.Now()
-	grace := s.progress(c.runtime).Grace(absenceGrace)
+	grace := s.runtime.Progress(c.runtime).Grace(absenceGrace)
 	c.end = s.afterGrace(c.runtime, since, grace, func() { s.depart(c, since) })
 	for _, cons := range c.consumers {
 		cons.sender().pause()
@@ -209,8 +208,7 @@ func (s *Service) heard(c *client, runID string) {
 // checkPresence handles a request that was served after its client had left. No second report of that would come.
 func (s *Service) checkPresence(c *client) {
 	s.schedule(c.runtime, func() {
-		node, ok := s.Runtime.(nodeRuntime)
-		if ok && node.Absent(c.runtime) && s.client(c.runtime) == c {
+		if s.runtime.Absent(c.runtime) && s.client(c.runtime) == c {
 			s.markAbsent(c)
 		}
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/services"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -119,9 +120,17 @@ func TestAwayForAMoment(t *testing.T) {
 	})
 }
 
+// ownRuntime passes for the runtime of a node, so that a test can replace what the node reports.
+type ownRuntime struct {
+	services.Runtime
+	sink
+}
+
+func asOwn(r Runtime) ownRuntime { return ownRuntime{Runtime: adapt(r)} }
+
 // longLink is a runtime whose clients have a round trip of 1.5 s, and a backlog until the given time.
 type longLink struct {
-	post
+	ownRuntime
 	movingUntil time.Time
 }
 
@@ -140,7 +149,7 @@ func TestAConsumerOnASlowLinkKeepsItsMessages(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, p := withPost(t)
-			s.Runtime = longLink{p, time.Now().Add(time.Hour)}
+			s.Runtime = longLink{asOwn(p), time.Now().Add(time.Hour)}
 			consume(t, s, me, "mine", "", "q", 1)
 			send(t, s, "q", "1")
 			expect(t, p.taken(), "mine 1")
@@ -158,7 +167,7 @@ func TestAConsumerOnASlowLinkKeepsItsMessages(t *testing.T) {
 
 // laggingNode is a runtime whose node is overloaded until the given time.
 type laggingNode struct {
-	post
+	ownRuntime
 	until time.Time
 }
 
@@ -170,7 +179,7 @@ func TestGraceBeginsWhenTheNodeHasCaughtUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const overload = 22 * time.Second
 		s, p := withPost(t)
-		s.Runtime = laggingNode{p, time.Now().Add(overload)}
+		s.Runtime = laggingNode{asOwn(p), time.Now().Add(overload)}
 		consume(t, s, me, "mine", "", "q", 1)
 		send(t, s, "q", "1")
 		expect(t, p.taken(), "mine 1")
@@ -356,19 +365,17 @@ func TestAnotherNodeHoldsUpNothingHere(t *testing.T) {
 
 // noticeCounter is a runtime in a node, all of whose clients are connected.
 type noticeCounter struct {
-	sink
+	ownRuntime
 	notices atomic.Int64
 }
 
-func (*noticeCounter) Deliver(address.Address, string, []byte, bool, func(error)) {}
-func (*noticeCounter) Absent(address.Address) bool                                { return false }
-func (n *noticeCounter) Recheck(address.Address)                                  { n.notices.Add(1) }
+func (n *noticeCounter) Recheck(address.Address) { n.notices.Add(1) }
 
 // The refused request may be the check of a lease, which its client does not repeat.
 func TestARefusedRenewalIsFollowedByANotice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(t, &broker.Memory{})
-		node := new(noticeCounter)
+		node := &noticeCounter{ownRuntime: asOwn(sink{})}
 		s.Runtime = node
 		renewal := message.DestinationRequest{Do: "consume", At: "queue:///q", To: from + "/1", Passive: true}
 		before := ask(t, s, from, renewal)

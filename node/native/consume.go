@@ -175,8 +175,7 @@ func (r *request) chooseSender(cons *consumer, from destinations.Resolution, opt
 		cons.pace = newPace(cons, r.Concurrency)
 	}
 	options.RetriesAlone = cons.recalls
-	_, tracks := r.service.Runtime.(TrackingRuntime)
-	receipts := r.Receipts && tracks && cons.recalls && private
+	receipts := r.Receipts && r.service.runtime.Tracks() && cons.recalls && private
 	feeds := r.service.feedsOf(cons.at)
 	if receipts && r.Socket != "" && feeds != nil && feeds.feeder.Reaches(r.runtime) {
 		cons.feed = newFeedSender(cons, feeds)

@@ -6,15 +6,9 @@ import (
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/internal/protocol/nativewire"
 	"github.com/hyroute/hyroute/node/internal/protocol/oversize"
+	"github.com/hyroute/hyroute/node/internal/services"
 	"github.com/hyroute/hyroute/runtime/message"
 )
-
-// A TrackingRuntime is a Runtime that also reports when it has finished with a message. That lets the service charge
-// the runtime's copies of deliveries to the memory budget.
-type TrackingRuntime interface {
-	// SendTracked is Runtime.Send, but calls done in every case: with nil if the message was delivered.
-	SendTracked(to, lane string, value []byte, done func(error))
-}
 
 // tooLargeReason returns why a delivery is too large for the protocol, or "" if it fits. mu is held.
 func (s *sessionSender) tooLargeReason(d *broker.Delivery) string {
@@ -46,7 +40,7 @@ type transmission struct {
 func (s *sessionSender) transmit(t transmission, d *broker.Delivery) bool {
 	service := s.cons.service
 	body := d.Message.Body
-	if _, tracks := service.Runtime.(TrackingRuntime); !tracks {
+	if !service.runtime.Tracks() {
 		d.Seen()
 		s.postWhenStored(append(s.head(t, d), body...), false, s.Ended)
 		return true
@@ -108,14 +102,10 @@ func (s *sessionSender) postWhenStored(value []byte, lazy bool, done func(error)
 }
 
 func (s *sessionSender) post(value []byte, lazy bool, done func(error)) {
-	switch runtime := s.cons.service.Runtime.(type) {
-	case nodeRuntime:
-		runtime.Deliver(s.cons.address, s.cons.lane, value, lazy, done)
-	case TrackingRuntime:
-		runtime.SendTracked(s.cons.to, s.cons.lane, value, done)
-	default:
-		runtime.Send(s.cons.to, s.cons.lane, value, done)
-	}
+	cons := s.cons
+	cons.service.runtime.Deliver(services.Delivery{
+		To: cons.address, Spelling: cons.to, Lane: cons.lane, Value: value, Lazy: lazy, Done: done,
+	})
 }
 
 // head returns the JSON line that precedes the body of a delivery.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/hyroute/hyroute/node/internal/feed"
+	"github.com/hyroute/hyroute/node/internal/services"
 )
 
 // maxLazyDeliveries is the most that a subscription may hold while it waits for a feed's delayed report.
@@ -120,7 +121,9 @@ func (x *feedStream) Post(p *feed.Packet, _ bool) {
 	if p.Path == feed.OverBulkLane {
 		lane = s.lane
 	}
-	s.all.runtime.Deliver(s.address, lane, p.EncodeItems(s.epoch), p.Lazy, p.Finish)
+	s.service.runtime.Deliver(services.Delivery{
+		To: s.address, Spelling: s.to, Lane: lane, Value: p.EncodeItems(s.epoch), Lazy: p.Lazy, Done: p.Finish,
+	})
 }
 
 // Arrived implements feed.Source. A client reports a packet on the socket only when it has handled it.

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hyroute/hyroute/node/internal/services"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -12,7 +13,7 @@ const recheckPause = 4 * time.Second
 
 // A recheck makes a client repeat its consume requests. It is safe for concurrent use.
 type recheck struct {
-	node    nodeRuntime // may be nil
+	node    services.Node
 	runtime address.Address
 
 	mu     sync.Mutex
@@ -24,7 +25,7 @@ type recheck struct {
 func (r *recheck) request() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.node != nil && !r.due {
+	if !r.due {
 		r.due = true
 		time.AfterFunc(time.Until(r.sentAt.Add(recheckPause)), r.send)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/audit"
 	"github.com/hyroute/hyroute/node/internal/paging"
 	"github.com/hyroute/hyroute/node/internal/serial"
+	"github.com/hyroute/hyroute/node/internal/services"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -32,25 +33,6 @@ const (
 	maxWindow     = 4096
 )
 
-// Runtime is what the service needs of its runtime.
-type Runtime interface {
-	// Send sends bytes to an address of a client, in the order of the calls, and does not wait. A message that the
-	// client's listeners do not accept blocks only its own lane. If the message cannot be delivered, lost is called
-	// from another goroutine.
-	Send(to, lane string, value []byte, lost func(error))
-}
-
-// A nodeRuntime is a Runtime that is part of a node.
-type nodeRuntime interface {
-	// Deliver is SendTracked, except that done must not block, and may run before Deliver returns. If lazy is set, the
-	// client may delay its acknowledgement.
-	Deliver(to address.Address, lane string, value []byte, lazy bool, done func(error))
-	// Recheck tells a client that the service has dropped some of its state.
-	Recheck(client address.Address)
-	// Absent reports whether a client is known to be disconnected.
-	Absent(client address.Address) bool
-}
-
 // Service serves requests. Broker, Resolver and Runtime must be set.
 type Service struct {
 	Broker   broker.Broker
@@ -61,7 +43,8 @@ type Service struct {
 	Budget   *budget.Budget      // for waiting requests and deliveries in transit; may be nil
 	Sessions Sessions            // nil if no MQTT server uses the Broker
 
-	feeds         []*topicFeeds // nil unless StartFeeds was called
+	runtime       services.Runtime // the Runtime, adapted
+	feeds         []*topicFeeds    // nil unless StartFeeds was called
 	notStored     journal.Warning
 	admin         broker.Admin             // the Broker; nil if it is not one
 	subscriptions broker.SubscriptionAdmin // the Broker; nil if it is not one
@@ -71,7 +54,7 @@ type Service struct {
 	sends    deduplicator
 	lostJobs lostJobs
 	ids      *requestIDs // nil on a node without a journal
-	start    sync.Once   // sets ids and the Broker's other interfaces
+	start    sync.Once   // sets runtime, ids and the Broker's other interfaces
 	order    sendOrder
 	epoch    atomic.Uint64 // see runEpoch
 	mu       sync.Mutex
@@ -122,6 +105,7 @@ func (s *Service) Handle(from string, value []byte, reply func(code uint64, answ
 }
 
 func (s *Service) initialize() {
+	s.runtime = adapt(s.Runtime)
 	s.ids = recoverRequestIDs(broker.AdmissionOf(s.Broker))
 	s.listings.Budget = s.Budget
 	s.admin, _ = s.Broker.(broker.Admin)

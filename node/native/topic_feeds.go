@@ -25,9 +25,8 @@ const (
 
 // topicFeeds has what the feedSenders of some topics share.
 type topicFeeds struct {
-	broker  broker.Broker
-	runtime nodeRuntime
-	feeder  *feed.Feeder
+	broker broker.Broker
+	feeder *feed.Feeder
 
 	mu        sync.Mutex              // guards the following, and those feedSenders
 	encoded   map[encoding]*feed.Item // emptied after each round
@@ -47,7 +46,7 @@ type encoding struct {
 // precede the first Handle.
 func (s *Service) StartFeeds(done <-chan struct{}, hub *fanout.Hub, connections *feed.Connections) {
 	for range feedShards {
-		all := &topicFeeds{broker: s.Broker, runtime: s.Runtime.(nodeRuntime)}
+		all := &topicFeeds{broker: s.Broker}
 		options := feed.Options{Locked: all.locked, Hub: hub, Connections: connections, Send: all.send}
 		all.feeder = feed.NewFeeder(options)
 		s.feeds = append(s.feeds, all)

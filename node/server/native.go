@@ -8,13 +8,12 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/delivery"
-	"github.com/hyroute/hyroute/internal/pacing"
 	"github.com/hyroute/hyroute/internal/serving"
 	"github.com/hyroute/hyroute/internal/sleep"
 	"github.com/hyroute/hyroute/node"
-	"github.com/hyroute/hyroute/node/internal/lag"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
+	"github.com/hyroute/hyroute/node/internal/services"
 	"github.com/hyroute/hyroute/node/internal/sessioncost"
 	"github.com/hyroute/hyroute/node/native"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -29,14 +28,16 @@ const (
 
 // A nativeService serves queues, topics and rooms to hyroute clients, from a runtime that belongs to the node.
 type nativeService struct {
+	services.Node
 	runtime *host.Runtime
 	from    address.Address // of deliveries
 	service *native.Service
 	rooms   *rooms.Service
-	node    *node.Node
 
 	stopWatching func()
 }
+
+var _ services.Runtime = (*nativeService)(nil)
 
 // connectNative starts the node's own runtime and the room services, and returns when hyperty://<domain>/destinations
 // is registered. Requests to that address wait until listen is called.
@@ -51,7 +52,7 @@ func connectNative(
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	n := &nativeService{node: s.node}
+	n := &nativeService{Node: s.node}
 	n.service = &native.Service{
 		Broker: s.Broker, Resolver: s.Resolver, Auth: s.Auth, Budget: s.Budget, Logger: s.Logger, Runtime: n,
 	}
@@ -114,46 +115,23 @@ func (n *nativeService) close() {
 	n.rooms.Close()
 }
 
-// Progress lets the queue service fit its timeouts to a client's link.
-func (n *nativeService) Progress(client address.Address) pacing.Progress {
-	return n.node.Progress(client)
+// Send implements native.Runtime, the type of the queue service's field. That service calls Deliver instead.
+func (n *nativeService) Send(string, string, []byte, func(error)) {
+	panic("server: the queue service must use services.Runtime")
 }
 
-// GraceExtension lets the queue service wait for clients whose return the node has delayed.
-func (n *nativeService) GraceExtension(since time.Time) time.Duration {
-	return n.node.GraceExtension(since)
+// Deliver implements services.Runtime.
+func (n *nativeService) Deliver(d services.Delivery) {
+	options := delivery.Options{Value: d.Value, Sliding: true, Lazy: d.Lazy, From: n.from, To: d.To, Done: d.Done}
+	n.runtime.Post(host.Draft{Lane: d.Lane, Value: options, Deadline: deliveryTimeout})
 }
 
-// Excuses lets the queue service wait for clients that a node is still connecting.
-func (n *nativeService) Excuses() *lag.Excuses { return n.node.Excuses() }
-
-// Send implements native.Runtime.
-func (n *nativeService) Send(to, lane string, value []byte, lost func(error)) {
-	n.SendTracked(to, lane, value, func(err error) {
-		if err != nil {
-			lost(err)
-		}
-	})
-}
-
-// SendTracked implements native.TrackingRuntime.
-func (n *nativeService) SendTracked(to, lane string, value []byte, done func(error)) {
-	sliding := delivery.Options{Value: value, Sliding: true, Done: func(err error) { go done(err) }}
-	n.runtime.Post(host.Draft{To: to, Lane: lane, Value: sliding, Deadline: deliveryTimeout})
-}
-
-// Deliver is SendTracked without a goroutine for each message.
-func (n *nativeService) Deliver(to address.Address, lane string, value []byte, lazy bool, done func(error)) {
-	options := delivery.Options{Value: value, Sliding: true, Lazy: lazy, From: n.from, To: to, Done: done}
-	n.runtime.Post(host.Draft{Lane: lane, Value: options, Deadline: deliveryTimeout})
-}
-
-// Recheck lets the queue service tell a client of a consumer that has ended.
-func (n *nativeService) Recheck(client address.Address) { n.node.Recheck(client) }
+// Tracks implements services.Runtime.
+func (n *nativeService) Tracks() bool { return true }
 
 // Absent reports whether a client of this domain has no socket. Others may be reached through their own node.
 func (n *nativeService) Absent(client address.Address) bool {
-	_, connected := n.node.Prekey(client)
+	_, connected := n.Prekey(client)
 	return !connected && client.Domain() == n.from.Domain()
 }
 

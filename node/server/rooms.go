@@ -102,9 +102,7 @@ func (n *nodeRooms) leave() {
 
 func roomOptions(s Services, grace time.Duration) rooms.Options {
 	return rooms.Options{
-		Auth: s.Auth, Resolver: s.Resolver, Budget: s.Budget, Grace: grace, Prekey: s.node.Prekey,
+		Auth: s.Auth, Resolver: s.Resolver, Budget: s.Budget, Grace: grace, Node: s.node,
 		Observer: s.events.roomObserver(), Feeds: s.node.Feeds(), Connections: s.windows, Runs: s.runs,
-		Recheck: s.node.Recheck, WatchConnections: s.node.WatchConnections, Lag: s.node.GraceExtension,
-		Excuses: s.node.Excuses(),
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/internal/feed"
+	"github.com/hyroute/hyroute/node/internal/services"
 	"github.com/hyroute/hyroute/node/internal/sessioncost"
 	"github.com/hyroute/hyroute/runtime/address"
 )
@@ -20,7 +21,7 @@ const streamCost = 1 << 10 // bytes charged for a logStream
 type logPusher struct {
 	service *logService
 	runtime *host.Runtime
-	recheck func(address.Address)
+	node    services.Node
 	charged sessioncost.Subscribers
 	feeder  *feed.Feeder
 
@@ -33,7 +34,7 @@ type logPusher struct {
 
 func newLogPusher(s *logService, runtime *host.Runtime, o Options) *logPusher {
 	p := &logPusher{
-		service: s, runtime: runtime, recheck: o.Recheck, reads: map[string]*sharedRead{},
+		service: s, runtime: runtime, node: o.Node, reads: map[string]*sharedRead{},
 		byRuntime: map[address.Address]map[uint64]*logStream{}, byRoom: map[string]map[*logStream]bool{},
 	}
 	p.feeder = feed.NewFeeder(feed.Options{Locked: p.locked, Hub: o.Feeds, Connections: o.Connections})
@@ -202,7 +203,7 @@ func (p *logPusher) beginPage(x *logStream) {
 // lose ends a stream one of whose pages was not delivered, and makes its reader ask again. mu is held.
 func (p *logPusher) lose(x *logStream, cause error) {
 	if !x.removed && !errors.Is(cause, &host.Error{Code: host.NoListener}) {
-		go p.recheck(x.runtime) // it takes the node's lock
+		go p.node.Recheck(x.runtime) // it takes the node's lock
 	}
 	p.remove(x)
 }

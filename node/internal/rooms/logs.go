@@ -51,7 +51,7 @@ func StartLogs(runtime *host.Runtime, store *roomlog.Store, o Options) error {
 	s.pusher = newLogPusher(s, runtime, o)
 	go s.pusher.feeder.Run(ctx.Done())
 	store.SetFollowers(s.pusher)
-	context.AfterFunc(ctx, o.WatchConnections(s.pusher.connectionChanged))
+	context.AfterFunc(ctx, o.Node.WatchConnections(s.pusher.connectionChanged))
 	context.AfterFunc(ctx, s.pusher.close)
 	go func() {
 		<-runtime.Done()

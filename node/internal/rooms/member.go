@@ -70,12 +70,11 @@ func (m *member) presence() roomwire.Event {
 // introduction returns the record that presents m to a member that does not know it yet. In a room small enough for
 // direct messages, the record includes m's current prekey.
 func (m *member) introduction() []byte {
-	prekey := m.room.service.options.Prekey
-	if prekey == nil || len(m.room.members) > roomwire.MaxDirectLimit {
+	if len(m.room.members) > roomwire.MaxDirectLimit {
 		return m.record
 	}
 	e := m.presence()
-	e.Prekey, _ = prekey(m.runtime)
+	e.Prekey, _ = m.room.service.options.Node.Prekey(m.runtime)
 	return e.Record()
 }
 

@@ -264,7 +264,7 @@ func (f *memberFeed) Finished(p *feed.Packet, err error) {
 		s.feeder.bulk.add(m.id, -1)
 	}
 	if err != nil && f.ended { // the member may lack its notice
-		s.options.Recheck(m.runtime)
+		s.options.Node.Recheck(m.runtime)
 	} else if err != nil {
 		s.evict(m, roomwire.ReasonLost)
 	}

@@ -44,7 +44,7 @@ func (w *failoverWatch) excusedUntil() time.Time {
 // graceStart returns from when to count the wait for a member that has been missing since a time. That is later if the
 // node has lagged, the service was paused or cut off, or the cluster has failed over.
 func (s *Service) graceStart(since time.Time) time.Time {
-	start := later(s.options.Lag.Start(since), s.outages.ExcusedUntil())
+	start := later(lag.Source(s.options.Node.GraceExtension).Start(since), s.outages.ExcusedUntil())
 	if c := s.options.Cluster; c != nil {
 		return later(start, c.failovers.excusedUntil())
 	}
@@ -54,7 +54,7 @@ func (s *Service) graceStart(since time.Time) time.Time {
 // lagOf is Service.graceStart for a client that a node may still be connecting.
 func lagOf(s *Service, client lag.Client) lag.Source {
 	own := func(since time.Time) time.Duration { return s.graceStart(since).Sub(since) }
-	return s.options.Excuses.Extend(own, client)
+	return s.options.Node.Excuses().Extend(own, client)
 }
 
 func later(a, b time.Time) time.Time {

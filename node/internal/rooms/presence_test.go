@@ -7,8 +7,23 @@ import (
 
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/internal/lag"
+	"github.com/hyroute/hyroute/node/internal/services"
 	"github.com/hyroute/hyroute/runtime/address"
 )
+
+type countingNode struct {
+	services.NoNode
+	rechecks *int
+}
+
+func (n countingNode) Recheck(address.Address) { *n.rechecks++ }
+
+type laggingNode struct {
+	services.Node
+	watch *lag.Watch
+}
+
+func (n laggingNode) GraceExtension(since time.Time) time.Duration { return n.watch.Extension(since) }
 
 // newWatchedPair is newPair with what the removal of a member needs. The service is paused except in runFor.
 func newWatchedPair() (s *Service, a, b *member, rechecks *int) {
@@ -17,7 +32,7 @@ func newWatchedPair() (s *Service, a, b *member, rechecks *int) {
 	rechecks = new(int)
 	s.options.Grace = defaultGrace
 	s.options.Observer = noObserver{}
-	s.options.Recheck = func(address.Address) { *rechecks++ }
+	s.options.Node = countingNode{rechecks: rechecks}
 	s.members = map[string]*member{"a": a, "b": b}
 	s.byRuntime = map[string][]*member{}
 	s.outages.Mark()
@@ -58,7 +73,7 @@ func TestEndlessLagKeepsAnAbsentMemberForOneMoreMinute(t *testing.T) {
 		s, _, b, _ := newWatchedPair()
 		var stuck lag.Watch
 		stuck.Mark()
-		s.options.Lag = stuck.Extension
+		s.options.Node = laggingNode{s.options.Node, &stuck}
 		s.locked(b.disconnected)
 		s.runFor(lag.MaxExtension + defaultGrace - time.Second)
 		s.locked(func() {

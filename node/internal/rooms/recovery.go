@@ -177,7 +177,7 @@ func (c *recovery) deadline() time.Time {
 		return c.end
 	}
 	if extended {
-		dialled := r.service.options.Excuses.Extend(nil, lag.Sessionless).Start(c.started)
+		dialled := r.service.options.Node.Excuses().Extend(nil, lag.Sessionless).Start(c.started)
 		return later(c.end, dialled.Add(r.service.options.Grace))
 	}
 	end := later(later(c.end, c.lateEnd), time.Now().Add(r.partition.listWait(r.name)))

@@ -17,6 +17,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/fanout"
 	"github.com/hyroute/hyroute/node/internal/feed"
 	"github.com/hyroute/hyroute/node/internal/lag"
+	"github.com/hyroute/hyroute/node/internal/services"
 	"github.com/hyroute/hyroute/node/internal/sessioncost"
 	"github.com/hyroute/hyroute/runtime/address"
 )
@@ -28,19 +29,14 @@ const (
 	memberCost        = 2<<10 + roomwire.MaxState
 )
 
-// Options configure a Service. Auth, Resolver, Recheck and WatchConnections are required.
+// Options configure a Service. Node, Auth and Resolver are required.
 type Options struct {
+	Node       services.Node
 	Auth       *auth.Authenticator
 	Resolver   *destinations.Resolver
 	Budget     *budget.Budget
 	Grace      time.Duration // how long a member may be disconnected; default 4 s
 	MaxMembers int           // per room; default 2,048
-	// Lag is that of the node. It may be nil.
-	Lag lag.Source
-	// Excuses has the members that a node is still connecting. It may be nil.
-	Excuses *lag.Excuses
-	// Prekey returns a runtime's signed prekey, for the member list. It may be nil.
-	Prekey func(runtime address.Address) (prekey string, connected bool)
 	// OpensLog reports whether a room has a log whose secret has this check value. It may be nil.
 	OpensLog func(room, check string) bool
 	Observer Observer // may be nil
@@ -48,10 +44,6 @@ type Options struct {
 	Feeds *fanout.Hub
 	// Connections has the windows that these feeds share with those of other services. It may be nil.
 	Connections *feed.Connections
-	// Recheck tells a runtime that the service has dropped some of its state.
-	Recheck func(runtime address.Address)
-	// WatchConnections reports the sockets that open and end. changed must not block.
-	WatchConnections func(changed func(runtime address.Address, connected bool)) (stop func())
 	// Runs is nil unless this is a single node with storage.
 	Runs RunRecord
 	// Cluster makes Start spread the rooms over the nodes. It is nil on a single node.
@@ -138,7 +130,7 @@ func newService(runtime *host.Runtime, at string, o Options) (*Service, error) {
 	}
 	s.feeder = newFeeder(s, runtime, from)
 	s.outages.Mark()
-	unwatch := o.WatchConnections(s.feeder.noteConnection)
+	unwatch := o.Node.WatchConnections(s.feeder.noteConnection)
 	s.tasks.Go(func() {
 		select {
 		case <-ctx.Done():
@@ -350,7 +342,7 @@ func (s *Service) evict(m *member, reason string) {
 	if !m.removed {
 		m.login.ReportRemoval(m.room.name, reason)
 		s.remove(m, reason)
-		s.options.Recheck(m.runtime)
+		s.options.Node.Recheck(m.runtime)
 	}
 }
 

@@ -33,8 +33,7 @@ func TestServiceOnABareNode(t *testing.T) {
 	memory := budget.New(0)
 	resolver := must(destinations.New("localhost", destinations.Config{}, &broker.Memory{}))
 	s := must(rooms.Start(own, rooms.Options{
-		Auth: auth.New(nil, auth.Options{}), Resolver: resolver, Budget: memory, MaxMembers: 2,
-		Recheck: n.Recheck, WatchConnections: n.WatchConnections,
+		Node: n, Auth: auth.New(nil, auth.Options{}), Resolver: resolver, Budget: memory, MaxMembers: 2,
 	}))
 	defer s.Close()
 	check(t, join())

@@ -66,9 +66,8 @@ func startVirtualCluster(t *testing.T, nodes int, prepare ...func(*virtualCluste
 	server := &http.Server{Handler: relay}
 	go server.Serve(must(c.network.Listen(bubbleAddress)))
 	c.options = rooms.Options{
-		Auth: auth.New(nil, auth.Options{}), Budget: budget.New(0), Prekey: relay.Prekey, Feeds: relay.Feeds(),
+		Auth: auth.New(nil, auth.Options{}), Budget: budget.New(0), Node: relay, Feeds: relay.Feeds(),
 		Resolver: must(destinations.New("localhost", destinations.Config{}, &broker.Memory{})),
-		Recheck:  relay.Recheck, WatchConnections: relay.WatchConnections,
 	}
 	relay.WatchConnections(func(runtime address.Address, _ bool) { c.runtimes.Store(runtime, nil) })
 	c.guest = must(c.options.Auth.Runtime(address.Address{}))
@@ -100,7 +99,7 @@ func (c *virtualCluster) startRuntime(o host.Options) *client {
 // notifyAll does what a node does when a service comes or goes. This relay takes the services for clients.
 func (c *virtualCluster) notifyAll() {
 	for runtime := range c.runtimes.Range {
-		c.options.Recheck(runtime.(address.Address))
+		c.options.Node.Recheck(runtime.(address.Address))
 	}
 }
 
