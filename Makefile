@@ -129,6 +129,9 @@ bin/image/index.json: deploy/Containerfile $(go_sources) web/dist/.built
 bin/e2e bin/peer: $(call sources,e2e,-name '*') $(go_sources)
 	go build -o $@ ./e2e$(if $(filter %peer,$@),/peer)
 
+bin/firefox-visit: $(call sources,e2e/firefox,-name '*') $(go_sources)
+	go build -o $@ ./e2e/firefox/visit
+
 bin/gotest: $(wildcard internal/testbed/gotest/*.go internal/testbed/tier/*.go)
 	go build -o $@ ./internal/testbed/gotest
 
@@ -259,7 +262,7 @@ long: ## list the long runs, such as `make sim` and `make compat`
 $(long_runs):
 	@.ci/long $@
 
-test-tools: build needs bin/e2e bin/peer
+test-tools: build needs bin/e2e bin/peer bin/firefox-visit
 workerd: e2e/workerd/$(installed)
 needs: needs-browser
 needs-%:

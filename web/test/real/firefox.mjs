@@ -1,12 +1,13 @@
-// A real Firefox, by the driver of the end-to-end runs.
+// A real Firefox, by the driver of the end-to-end runs. It needs `make test-tools`.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { root } from "../corpus.mjs";
 
 /** Starts Firefox with a profile of its own. Its pages have what these tests use of Playwright's. */
 export function firefox() {
-  const driver = spawn("go", ["run", "./e2e/firefox/visit"], { cwd: root, stdio: ["pipe", "pipe", "inherit"] });
+  const driver = spawn(join(root, "bin/firefox-visit"), { cwd: root, stdio: ["pipe", "pipe", "inherit"] });
   const ended = once(driver, "exit");
   const lines = createInterface({ input: driver.stdout })[Symbol.asyncIterator]();
   let tabs = 0;
