@@ -82,8 +82,9 @@ var mayImport = map[string][]string{
 
 	"internal": append([]string{"identity"}, machine...), // shared by clients and node, so it may reach neither
 
-	"internal/testbed":        append([]string{"identity", "stubs", "p2p", "host"}, machine...),
-	"internal/testbed/bubble": append([]string{"node/server", "web"}, service...),
+	"internal/testbed":          append([]string{"identity", "stubs", "p2p", "host"}, machine...),
+	"internal/testbed/embedded": append([]string{"node/server", "web"}, service...),
+	"internal/testbed/bubble":   append([]string{"node/server", "web"}, service...),
 
 	"cmd/hyroute": append([]string{"identity", "stubs", "p2p", "host", "node", "node/server", "web", "scenarios"}, machine...),
 	"web":         {},

@@ -1,14 +1,12 @@
 package compat
 
 import (
-	"fmt"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/control"
-	"github.com/hyroute/hyroute/internal/testbed/ports"
 )
 
 // TestCluster upgrades three nodes one at a time. Mixed versions must relay to each other, and the registry and the
@@ -16,27 +14,16 @@ import (
 func TestCluster(t *testing.T) { sampleReleases(t, second, testCluster) }
 
 func testCluster(t *testing.T, release, current testbed.Build) {
-	members, dir := ports.Reserve(t, 3), t.TempDir()
-	member := func(b testbed.Build, i int) *testbed.Node {
-		n := b.NewNode(t, "--data", fmt.Sprint(dir, "/", i), "--cluster", strings.Join(members, ","),
-			"--cluster-listen", members[i], "--cluster-secret", "a secret that only this test uses, 0123456789",
-			"--cluster-timeout", "10s")
-		check(t, n.Launch(t.Context()))
-		return n
-	}
-	nodes := []*testbed.Node{member(release, 0), member(release, 1), member(release, 2)}
-	for _, n := range nodes {
-		check(t, n.AwaitReady(t.Context()))
-	}
+	nodes := release.StartCluster(t, 3, "--cluster-timeout", "10s").Nodes
 	gone := release.StartGo(t).Connect(t, control.Options{URL: nodes[0].URL(), Name: "stored"})
 	delivered(t, gone.Call(control.Call{Kind: "publish", To: "queue:///jobs", Body: `{"id":"job"}`}))
 	gone.Driver.Kill() // so that only the registry knows the name
 
 	clients := current.StartGo(t)
-	for i, old := range nodes {
-		check(t, old.Stop(syscall.SIGTERM, testbed.Timeout))
-		nodes[i] = member(current, i)
-		check(t, nodes[i].AwaitReady(t.Context()))
+	for i, n := range nodes {
+		check(t, n.Stop(syscall.SIGTERM, testbed.Timeout))
+		n.Use(current)
+		check(t, n.Start())
 		near := clients.Connect(t, control.Options{URL: nodes[i].URL(), Name: testbed.Unique("near")}).Listen()
 		far := clients.Connect(t, control.Options{URL: nodes[(i+1)%3].URL(), Name: testbed.Unique("far")}).Listen()
 		delivered(t, near.Call(control.Call{Kind: "request", To: far.Address, Deadline: 50_000}))

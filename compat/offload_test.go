@@ -156,9 +156,8 @@ func TestLogsInAMixedCluster(t *testing.T) { sampleReleases(t, third, testLogsIn
 func testLogsInAMixedCluster(t *testing.T, release, current testbed.Build) {
 	members, dir, nodes := ports.Reserve(t, 3), t.TempDir(), make([]meteredNode, 3)
 	launch := func(b testbed.Build, i int) {
-		nodes[i] = launchMetered(t, b, "--data", fmt.Sprint(dir, "/", i), "--cluster", strings.Join(members, ","),
-			"--cluster-listen", members[i], "--cluster-secret", "a secret that only this test uses, 0123456789",
-			"--cluster-timeout", "5s")
+		flags := append(testbed.MemberFlags(members, i), "--data", fmt.Sprint(dir, "/", i), "--cluster-timeout", "5s")
+		nodes[i] = launchMetered(t, b, flags...)
 	}
 	restart := func(b testbed.Build, i int) {
 		check(t, nodes[i].Stop(syscall.SIGTERM, testbed.Timeout))

@@ -31,10 +31,7 @@ type rollingCluster struct {
 func embeddedCluster(t *testing.T) *rollingCluster {
 	members, dir := ports.Reserve(t, 3), t.TempDir()
 	return &rollingCluster{t: t, flags: func(i int) []string {
-		return []string{
-			"--data", fmt.Sprint(dir, "/", i), "--cluster", strings.Join(members, ","), "--cluster-listen", members[i],
-			"--cluster-secret", "a secret that only this test uses, 0123456789",
-		}
+		return append(testbed.MemberFlags(members, i), "--data", fmt.Sprint(dir, "/", i))
 	}}
 }
 

@@ -28,27 +28,21 @@ type roomMember struct {
 func TestRollingRooms(t *testing.T) { sampleReleases(t, third, testRollingRooms) }
 
 func testRollingRooms(t *testing.T, old, current testbed.Build) {
-	at, dir := ports.Reserve(t, 9), t.TempDir()
-	routes, listen, metrics := at[:3], at[3:6], at[6:]
-	launch := func(b testbed.Build, i int) *testbed.Node {
-		n := b.NewNode(t, "--listen", listen[i], "--metrics", metrics[i], "--data", fmt.Sprint(dir, "/", i),
-			"--cluster", strings.Join(routes, ","), "--cluster-listen", routes[i], "--cluster-timeout", "10s",
-			"--cluster-secret", "a secret that only this test uses, 0123456789", "--room-grace", "2m")
-		check(t, n.Launch(t.Context()))
-		return n
+	cluster := old.NewCluster(t, 3, "--cluster-timeout", "10s", "--room-grace", "2m")
+	nodes := cluster.Nodes
+	metrics := ports.Reserve(t, len(nodes))
+	for i, n := range nodes {
+		n.Args = append(n.Args, "--metrics", metrics[i])
 	}
-	nodes := []*testbed.Node{launch(old, 0), launch(old, 1), launch(old, 2)}
+	cluster.Start()
 	var drivers []*testbed.Driver // the current ones come first
 	for _, b := range append([]testbed.Build{current}, releases...) {
 		if b.HasRooms() {
 			drivers = append(drivers, b.StartGo(t), b.StartJS(t))
 		}
 	}
-	for _, n := range nodes {
-		check(t, n.AwaitReady(t.Context()))
-	}
 
-	urls := []string{nodes[0].URL(), nodes[1].URL(), nodes[2].URL()}
+	urls := cluster.URLs()
 	join := func(name string, directLimit int, drivers []*testbed.Driver) (room []*roomMember) {
 		for _, d := range drivers {
 			urls = append(urls[1:], urls[0])
@@ -63,8 +57,8 @@ func testRollingRooms(t *testing.T, old, current testbed.Build) {
 			if err := nodes[i].Stop(syscall.SIGTERM, testbed.Timeout); err != nil {
 				return err
 			}
-			nodes[i] = launch(current, i)
-			return nodes[i].AwaitReady(t.Context())
+			nodes[i].Use(current)
+			return nodes[i].Start()
 		})
 		// While a node of 0.3.0 runs, one node has all partitions. Otherwise each has some.
 		spread := old.Name != third || i == 2

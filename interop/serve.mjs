@@ -1,11 +1,10 @@
-import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { freeAddress, Node } from "../internal/testbed/launcher.mjs";
+import { Cluster, Node } from "../internal/testbed/launcher.mjs";
 
 const mode = process.env.INTEROP_MODE || "memory";
 if (!["memory", "durable", "clustered"].includes(mode)) {
@@ -15,34 +14,26 @@ if (!["memory", "durable", "clustered"].includes(mode)) {
 /** Starts a node and passes its log on. @param {Node} node */
 function launch(node) {
   const started = node.start();
-  // Members log warnings only so that the owner can be found.
-  const log = createInterface({ input: node.child.stderr });
-  log.on("line", (line) => (mode === "clustered" && line.includes("level=WARN")) || console.error(line));
+  createInterface({ input: node.child.stderr }).on("line", (line) => console.error(line));
   return started;
 }
 
 /**
  * Starts three members. The first gets the listeners and does not own the queues, so all its clients pass through.
  * @param {string[]} flags
- * @param {string} folder
  */
-async function launchCluster(flags, folder) {
-  const members = await Promise.all([0, 1, 2].map(freeAddress));
-  const shared = ["--cluster", members.join(), "--cluster-secret", randomUUID(), "--cluster-timeout", "30s"];
-  const nodes = members.map((member, i) => {
-    const own = ["--data", join(folder, `${i}`), "--cluster-listen", member, "--log-level", "warn"];
-    const elsewhere = i > 0 ? ["--listen", "127.0.0.1:0", "--amqp", ""] : []; // a test may have fixed these
-    return new Node([...flags, ...shared, ...own, ...elsewhere]);
-  });
-  await Promise.all(nodes.map(launch));
-  const owner = (/** @type {Node[]} */ some) =>
-    Promise.race(some.map((node) => node.prints(/now owns/).then(() => node)));
-  if ((await owner(nodes)) === nodes[0]) {
-    await nodes[0].stop();
-    await owner(nodes.slice(1));
-    await launch(nodes[0]);
+async function launchCluster(flags) {
+  const shared = [...flags, "--cluster-timeout", "30s", "--log-level", "error"];
+  const elsewhere = ["--listen", "127.0.0.1:0", "--amqp", ""]; // a test may have fixed these
+  const cluster = await Cluster.create((i) => (i > 0 ? [...shared, ...elsewhere] : shared));
+  const [first] = cluster.nodes;
+  await Promise.all(cluster.nodes.map(launch));
+  if ((await cluster.owner()) === first) {
+    await first.stop();
+    await cluster.owner();
+    await launch(first);
   }
-  return nodes;
+  return cluster;
 }
 
 /**
@@ -53,13 +44,13 @@ async function launchCluster(flags, folder) {
 export async function serve(flags) {
   const folder = mkdtempSync(join(tmpdir(), "hyroute-data-"));
   const storage = mode === "durable" ? ["--data", folder] : [];
-  const nodes =
-    mode === "clustered" ? await launchCluster(flags, folder) : [await launch(new Node([...flags, ...storage]))];
+  const cluster = mode === "clustered" ? await launchCluster(flags) : undefined;
+  const node = cluster?.nodes[0] ?? (await launch(new Node([...flags, ...storage])));
   return {
-    node: nodes[0],
+    node,
     async stop(signal) {
-      await nodes[0].stop(signal);
-      await Promise.all(nodes.map((node) => node.kill()));
+      await node.stop(signal);
+      await cluster?.close();
       rmSync(folder, { recursive: true });
     },
   };

@@ -2,9 +2,7 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/hyroute/hyroute/bench/internal/servers"
@@ -36,7 +34,6 @@ func (s *site) start(ctx context.Context, p plan) error {
 	}
 	s.addresses = free[:count]
 	routes := free[count:]
-	secret := rand.Text() + rand.Text()
 	var nodes []*testbed.Node
 	for i, at := range s.addresses {
 		n := new(testbed.Node)
@@ -48,22 +45,11 @@ func (s *site) start(ctx context.Context, p plan) error {
 		if p.has("console") {
 			n.Args = append(n.Args, "--console")
 		}
-		if count > 1 {
-			n.Args = append(n.Args, "--cluster", strings.Join(routes, ","), "--cluster-listen", routes[i],
-				"--cluster-secret", secret)
-		}
+		n.Args = append(n.Args, testbed.MemberFlags(routes, i)...)
 		nodes = append(nodes, n)
 		s.processes = append(s.processes, &n.Process)
-		if err := n.Launch(ctx); err != nil {
-			return err
-		}
 	}
-	for _, n := range nodes {
-		if err := n.AwaitReady(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
+	return testbed.StartAll(ctx, nodes...)
 }
 
 func (s *site) startCentrifugo() error {

@@ -2,16 +2,15 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"net/http"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hyroute/hyroute/bench/internal/servers"
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/process"
 )
 
@@ -49,12 +48,11 @@ func startNodes() (all nodes, err error) {
 	if err != nil {
 		return nil, err
 	}
-	routes, secret := at[3:], rand.Text()+rand.Text()
-	for i, route := range routes {
-		all = append(all, &servers.Server{HTTP: at[i], Process: process.Process{Ports: at[i : i+1], Args: []string{
-			program, "serve", "--no-web", "--listen", at[i], "--data", "data",
-			"--cluster", strings.Join(routes, ","), "--cluster-listen", route, "--cluster-secret", secret,
-		}}})
+	routes := at[3:]
+	for i := range routes {
+		args := []string{program, "serve", "--no-web", "--listen", at[i], "--data", "data"}
+		args = append(args, testbed.MemberFlags(routes, i)...)
+		all = append(all, &servers.Server{HTTP: at[i], Process: process.Process{Ports: at[i : i+1], Args: args}})
 	}
 	return all, inParallel(len(all), len(all), func(i int) error {
 		if err := all[i].Start(); err != nil {

@@ -2,15 +2,11 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -23,7 +19,6 @@ import (
 // A cluster is three members, or nodes on a NATS server that runs in this process.
 type cluster struct {
 	nodes   []*testbed.Node
-	metrics []string // the address of each node's
 	nats    *server.Server
 	natsDir string
 }
@@ -33,40 +28,30 @@ func (c *cluster) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	count, secret := max(*onNATS, 0), rand.Text()+rand.Text()
+	count := max(*onNATS, 0)
 	if count == 0 {
 		count = 3
 	} else if err := c.startNATS(); err != nil {
 		return err
 	}
-	at, err := servers.FreeAddresses(2 * count)
+	routes, err := servers.FreeAddresses(count)
 	if err != nil {
 		return err
 	}
-	routes := at[count:]
-	c.metrics = at[:count]
 	for i := range count {
 		args := []string{
-			program, "serve", "--no-web", "--listen", testbed.AnyPort, "--metrics", c.metrics[i],
+			program, "serve", "--no-web", "--listen", testbed.AnyPort, "--metrics", testbed.AnyPort,
 			"--cluster-timeout", silence.String(),
 		}
 		if c.nats != nil {
 			args = append(args, "--nats", c.nats.ClientURL())
 		} else {
-			args = append(args, "--data", "data", "--cluster", strings.Join(routes, ","), "--cluster-listen", routes[i],
-				"--cluster-secret", secret)
+			args = append(args, "--data", "data")
+			args = append(args, testbed.MemberFlags(routes, i)...)
 		}
 		c.nodes = append(c.nodes, &testbed.Node{Process: process.Process{Args: args}})
-		if err := c.nodes[i].Launch(ctx); err != nil {
-			return err
-		}
 	}
-	for _, n := range c.nodes {
-		if err := n.AwaitReady(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
+	return testbed.StartAll(ctx, c.nodes...)
 }
 
 func (c *cluster) startNATS() (err error) {
@@ -105,13 +90,7 @@ func (c *cluster) cpu() (used []time.Duration, err error) {
 
 // owner returns the index of the queue owner.
 func (c *cluster) owner() int {
-	return max(0, slices.IndexFunc(c.metrics, func(at string) bool {
-		response, err := (&http.Client{Timeout: 10 * time.Second}).Get("http://" + at + "/metrics")
-		if err != nil {
-			return false
-		}
-		defer response.Body.Close()
-		text, _ := io.ReadAll(response.Body)
-		return strings.Contains(string(text), "\nhyroute_queue_owner 1")
+	return max(0, slices.IndexFunc(c.nodes, func(n *testbed.Node) bool {
+		return testbed.Metrics(n.MetricsURL())["hyroute_queue_owner"] == 1
 	}))
 }

@@ -1,9 +1,13 @@
 // Runs nodes and other programs as child processes of JavaScript tests and benchmarks.
 import { spawn } from "node:child_process";
-import { randomInt } from "node:crypto";
+import { randomInt, randomUUID } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { stripVTControlCharacters } from "node:util";
 
@@ -82,6 +86,99 @@ export class Node extends Program {
   get url() {
     return this.address("The Message Node");
   }
+
+  get running() {
+    return this.child?.exitCode === null && this.child.signalCode === null;
+  }
+
+  /** Whether `/readyz` succeeds. A member of a cluster prints its start-up lines before that. */
+  async isReady() {
+    const response = await fetch(new URL("/readyz", this.url.replace(/^ws/, "http")));
+    return response.ok;
+  }
+
+  /**
+   * A metric without labels, or NaN. The node needs `--metrics`.
+   * @param {string} name without the prefix `hyroute_`
+   */
+  async metric(name) {
+    const [, url] = await this.prints(/^Metrics are at (\S+)\n/m);
+    const response = await fetch(url);
+    return Number(new RegExp(`^hyroute_${name} (.*)`, "m").exec(await response.text())?.[1]);
+  }
+}
+
+/** @param {() => unknown} condition */
+async function poll(condition) {
+  while (!(await condition())) await sleep(20);
+}
+
+/** Three nodes with storage and metrics. They keep their addresses and data through restarts. */
+export class Cluster {
+  /** @type {Node[]} */
+  nodes = [];
+  #folder = mkdtempSync(join(tmpdir(), "hyroute-cluster-"));
+
+  /**
+   * Prepares the members, without starting them.
+   * @param {string[] | ((index: number) => string[])} flags These override the cluster's own.
+   */
+  static async create(flags) {
+    const cluster = new Cluster();
+    const routes = [await freeAddress(), await freeAddress(), await freeAddress()];
+    const shared = ["--cluster", routes.join(), "--cluster-secret", randomUUID(), "--metrics", "127.0.0.1:0"];
+    for (const [i, route] of routes.entries()) {
+      const own = ["--cluster-listen", route, "--listen", await freeAddress(), "--data", join(cluster.#folder, `${i}`)];
+      cluster.nodes.push(new Node([...shared, ...own, ...(Array.isArray(flags) ? flags : flags(i))]));
+    }
+    return cluster;
+  }
+
+  /** Starts the members that do not run, and waits until all are ready. */
+  async start() {
+    await Promise.all(this.nodes.filter((node) => !node.running).map((node) => node.start()));
+    for (const node of this.nodes) await poll(() => node.isReady());
+  }
+
+  /** Waits for a running member that owns the queues. @returns {Promise<Node>} */
+  async owner() {
+    for (;;) {
+      for (const node of this.nodes.filter(({ running }) => running)) {
+        if (await node.metric("queue_owner")) return node;
+      }
+      await sleep(20);
+    }
+  }
+
+  /** Ends a running member as a crash would. `start` brings it back. @param {Node} node */
+  async kill(node) {
+    if (!node.running) throw new Error("cannot kill a node that does not run");
+    await node.kill();
+  }
+
+  /** Waits until the cluster can lose any member. All must run. */
+  async awaitCopies() {
+    for (const node of this.nodes) {
+      await poll(async () => {
+        const names = ["storage_copy_complete", "replicas_current", "replicas"];
+        const [complete, current, all] = await Promise.all(names.map((name) => node.metric(name)));
+        return complete === 1 && current >= all;
+      });
+    }
+  }
+
+  /** Kills all members, and removes their data. */
+  async close() {
+    await Promise.all(this.nodes.map((node) => node.kill()));
+    rmSync(this.#folder, { recursive: true, maxRetries: 5 });
+  }
+}
+
+/** @param {string[]} flags */
+export async function startCluster(flags) {
+  const cluster = await Cluster.create(flags);
+  await cluster.start();
+  return cluster;
 }
 
 /**

@@ -37,7 +37,13 @@ func (b Build) StartNode(t testing.TB, flags ...string) *Node {
 	return n
 }
 
-// Start runs the node and waits until it is ready. The members of a cluster need Launch and then AwaitReady.
+// Use makes the node's next start run another build.
+func (n *Node) Use(b Build) {
+	n.Args[0] = b.Path("bin/hyroute")
+	n.Dir = b.Root
+}
+
+// Start runs the node and waits until it is ready. The members of a new cluster need StartAll.
 func (n *Node) Start() error {
 	if err := n.Launch(context.Background()); err != nil {
 		return err
@@ -80,6 +86,9 @@ func (n *Node) URL() string { return n.Printed("The Message Node of ") }
 func (n *Node) HTTP() string {
 	return strings.Replace(strings.TrimSuffix(n.URL(), "/ws"), "ws", "http", 1)
 }
+
+// MetricsURL returns that of the node's metrics, or "" without --metrics.
+func (n *Node) MetricsURL() string { return n.Printed("Metrics ") }
 
 // Addr returns the address of the stomp, mqtt or amqp listener, or nil.
 func (n *Node) Addr(listener string) net.Addr {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/memnet"
-	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/embedded"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/auth"
@@ -99,20 +99,15 @@ func newWorld(t *testing.T, s site, module []byte) *world {
 func (w *world) startNodes(ctx context.Context, t *testing.T, settings string) {
 	file := filepath.Join(t.TempDir(), "node.yaml")
 	check(os.WriteFile(file, []byte(settings), 0o600))
-	var members []string
+	shared := server.Config{Listen: anyPort, STOMP: anyPort, MQTT: anyPort, AMQP: anyPort, API: true, ConfigFile: file}
 	if w.nodes > 1 {
-		members = ports.Reserve(t, w.nodes)
+		shared.ClusterTimeout = shortWait // a closed socket's last heartbeat is due after half of this
 	}
 	w.servers = make([]*server.Server, w.nodes)
 	var all sync.WaitGroup
-	for i := range w.servers {
-		c := server.Config{Listen: anyPort, STOMP: anyPort, MQTT: anyPort, AMQP: anyPort, API: true, ConfigFile: file}
-		if w.durable {
-			c.DataDir = t.TempDir()
-		}
-		if members != nil {
-			c.Cluster = &server.Cluster{Members: members, Listen: members[i], Secret: tokenSecret}
-			c.ClusterTimeout = shortWait // a closed socket's last heartbeat is due after half of this
+	for i, c := range embedded.Members(t, w.nodes, shared) {
+		if !w.durable {
+			c.DataDir = ""
 		}
 		all.Go(func() { w.servers[i] = must(server.StartContext(ctx, c)) })
 	}

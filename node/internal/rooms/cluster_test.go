@@ -6,27 +6,36 @@ import (
 	"testing"
 
 	"github.com/hyroute/hyroute/host"
-	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/embedded"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/server"
 )
 
-func TestClusterFailoverUnderTraffic(t *testing.T) {
-	tier.Integration(t)
-	t.Parallel()
-	routes := ports.Reserve(t, 3)
-	var sites []*site
+func startMembers(t *testing.T, shared server.Config) (sites []*site) {
 	var starts sync.WaitGroup
-	for _, route := range routes {
-		s := newSite(t, server.Config{
-			DataDir: t.TempDir(), Cluster: &server.Cluster{Members: routes, Listen: route, Secret: secret},
-			RoomGrace: longGrace, Settings: &destinations.Config{Auth: destinations.Auth{JWT: &destinations.JWT{Secret: secret}}},
-		})
+	for _, config := range embedded.Members(t, 3, shared) {
+		s := newSite(t, config)
 		sites = append(sites, s)
 		starts.Go(s.start)
 	}
 	starts.Wait()
+	return sites
+}
+
+func awaitOwner(t *testing.T, sites []*site) (owner int) {
+	eventually(t, "a node owns the rooms", func() bool {
+		owner = slices.IndexFunc(sites, func(s *site) bool { return s.node.Load().Services().Broker != nil })
+		return owner >= 0
+	})
+	return owner
+}
+
+func TestClusterFailoverUnderTraffic(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	settings := &destinations.Config{Auth: destinations.Auth{JWT: &destinations.JWT{Secret: secret}}}
+	sites := startMembers(t, server.Config{RoomGrace: longGrace, Settings: settings})
 
 	var members []*member
 	for i, name := range []string{"a", "b", "c"} {
@@ -37,11 +46,7 @@ func TestClusterFailoverUnderTraffic(t *testing.T) {
 			m.expect("join " + name)
 		}
 	}
-	owner := -1
-	eventually(t, "a node owns the rooms", func() bool {
-		owner = slices.IndexFunc(sites, func(s *site) bool { return s.node.Load().Services().Broker != nil })
-		return owner >= 0
-	})
+	owner := awaitOwner(t, sites)
 	underTraffic(members, func() {
 		members[owner].client.site.Store(sites[(owner+1)%3])
 		sites[owner].stop()

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/hyroute/hyroute/host"
-	"github.com/hyroute/hyroute/internal/testbed/ports"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/server"
 )
@@ -148,15 +147,7 @@ func TestLogModel(t *testing.T) {
 func TestLogOnACluster(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	routes := ports.Reserve(t, 3)
-	var sites []*site
-	var starts sync.WaitGroup
-	for _, route := range routes {
-		cluster := &server.Cluster{Members: routes, Listen: route, Secret: secret}
-		sites = append(sites, newSite(t, server.Config{DataDir: t.TempDir(), Cluster: cluster, RoomGrace: longGrace}))
-		starts.Go(sites[len(sites)-1].start)
-	}
-	starts.Wait()
+	sites := startMembers(t, server.Config{RoomGrace: longGrace})
 	r, round, connected := logRun{t: t, ctx: sites[0].ctx, random: rand.New(rand.NewPCG(1, 3))}, 0, 0
 	r.connect = func() *client {
 		connected++
@@ -166,11 +157,7 @@ func TestLogOnACluster(t *testing.T) {
 		if round++; round != 2 {
 			return
 		}
-		owner := -1
-		eventually(t, "a node owns the rooms", func() bool {
-			owner = slices.IndexFunc(sites, func(s *site) bool { return s.node.Load().Services().Broker != nil })
-			return owner >= 0
-		})
+		owner := awaitOwner(t, sites)
 		failed := sites[owner]
 		sites = slices.Delete(sites, owner, owner+1)
 		for _, c := range clients {

@@ -6,7 +6,7 @@ import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { freeAddress, Node } from "../../../internal/testbed/launcher.mjs";
+import { Cluster, freeAddress, Node } from "../../../internal/testbed/launcher.mjs";
 import { links } from "./trace.mjs";
 
 const grace = 4000;
@@ -50,6 +50,7 @@ export class Site {
   #key = randomUUID();
   #addresses = [];
   #nodes = [];
+  #cluster;
   #faults = [];
   #balancers = [];
   #runtimes = [];
@@ -58,14 +59,14 @@ export class Site {
   async open(kind) {
     const config = join(this.#folder, "node.yaml");
     writeFileSync(config, JSON.stringify({ api: true, auth: { jwt: { secret: this.#key } } }));
-    const routes = await Promise.all(Array.from({ length: kind === "cluster" ? 3 : 1 }, freeAddress));
-    for (const [i, route] of routes.entries()) {
-      this.#addresses.push(await freeAddress());
-      const flags = ["--no-web", "--config", config, "--listen", this.#addresses[i]];
-      if (kind !== "memory") flags.push("--data", join(this.#folder, `${i}`));
-      if (kind === "cluster")
-        flags.push("--cluster", routes.join(), "--cluster-listen", route, "--cluster-secret", this.#key);
-      this.#nodes.push(new Node(flags));
+    this.#addresses = await Promise.all(Array.from({ length: kind === "cluster" ? 3 : 1 }, freeAddress));
+    const flags = (i) => ["--no-web", "--config", config, "--listen", this.#addresses[i]];
+    if (kind === "cluster") {
+      this.#cluster = await Cluster.create(flags);
+      this.#nodes = this.#cluster.nodes;
+    } else {
+      const storage = kind === "memory" ? [] : ["--data", join(this.#folder, "data")];
+      this.#nodes = [new Node([...flags(0), ...storage])];
     }
     await Promise.all(this.#nodes.map((node) => node.start()));
     for (let link = 0; link < links.all; link++) {
@@ -111,6 +112,7 @@ export class Site {
     await this.#changes;
     await Promise.all(this.#runtimes.map((runtime) => runtime.close()));
     await Promise.all(this.#nodes.map((node) => node.kill()));
+    await this.#cluster?.close();
     for (const balancer of this.#balancers) {
       balancer.set("cut");
       balancer.server.close();

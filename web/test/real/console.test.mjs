@@ -1,10 +1,8 @@
 // The console, in Chromium and Firefox. The browsers share each test's nodes, which keeps the tests short.
 import assert from "node:assert/strict";
-import { randomUUID } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
-import { freeAddress } from "../../../internal/testbed/launcher.mjs";
+import { startCluster } from "../../../internal/testbed/launcher.mjs";
 import { escapePattern } from "../../dist/hyroute-node.js";
 import { root } from "../corpus.mjs";
 import { browser } from "./chromium.mjs";
@@ -168,27 +166,16 @@ test("the lists and the tail continue after a restart", async (t) => {
 });
 
 test("one node shows a whole cluster, also after the queue owner has left", async (t) => {
-  const routes = [await freeAddress(), await freeAddress(), await freeAddress()];
-  const shared = [
-    "--console",
-    "--metrics",
-    "127.0.0.1:0",
-    "--cluster",
-    routes.join(),
-    "--cluster-secret",
-    randomUUID(),
-  ];
-  const nodes = await Promise.all(routes.map((route) => durableNode(t, [...shared, "--cluster-listen", route])));
+  const cluster = await startCluster(["--no-web", "--console"]);
+  t.after(() => cluster.close());
+  const { nodes } = cluster;
   const clients = new Map();
-  let owner;
   for (const node of nodes) {
-    while (!(await fetch(urlOf(node, "/readyz"))).ok) await sleep(50);
     const me = await open(t, node.url);
     clients.set(node, me);
     await me.join("lobby");
-    const [, metrics] = await node.prints(/^Metrics are at (\S+)\n/m);
-    if (/^hyroute_queue_owner 1/m.test(await (await fetch(metrics)).text())) owner = node;
   }
+  const owner = await cluster.owner();
   const [near, far] = nodes.filter((node) => node !== owner);
   const inBoth = await visit(t, near);
   await inBoth(async (tab) => {

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { connect, load } from "hyroute";
 import { HyrouteProvider } from "hyroute/yjs";
 import * as Y from "yjs";
-import { freeAddress, Node } from "../../../internal/testbed/launcher.mjs";
+import { Node, startCluster } from "../../../internal/testbed/launcher.mjs";
 import { assertRoundTrips } from "./flights.mjs";
 
 const module = await load();
@@ -202,39 +202,28 @@ async function resume(s, outbound) {
 }
 
 /** @param {string[]} flags */
-function createNode(flags) {
-  return new Node(["--no-web", "--listen", "127.0.0.1:0", ...flags]);
-}
-
-/** @param {string[]} flags */
 async function startSingle(flags) {
-  return [await createNode(flags).start()];
+  const node = await new Node(["--no-web", "--listen", "127.0.0.1:0", ...flags]).start();
+  return { nodes: [node], close: () => node.kill() };
 }
 
-/** Whether a node is ready, and has its third of the partitions. @param {string} metrics */
-async function servesRooms(metrics) {
-  const ready = await fetch(`http://${metrics}/readyz`);
-  const gauges = await fetch(`http://${metrics}/metrics`);
-  return ready.ok && /^hyroute_room_partitions 2\d/m.test(await gauges.text());
+/** @param {Node} node */
+async function hasItsThird(node) {
+  const partitions = await node.metric("room_partitions");
+  return partitions >= 20 && partitions < 30;
 }
 
-async function startCluster() {
-  const routes = [await freeAddress(), await freeAddress(), await freeAddress()];
-  const metrics = [await freeAddress(), await freeAddress(), await freeAddress()];
-  const nodes = routes.map((route, i) => {
-    const cluster = ["--cluster", routes.join(), "--cluster-listen", route, "--cluster-secret", signingKey];
-    return createNode([...cluster, "--config", config, "--metrics", metrics[i], "--data", join(folder, `${i}`)]);
-  });
-  await Promise.all(nodes.map((node) => node.start()));
-  for (const address of metrics) {
-    while (!(await servesRooms(address))) await sleep(20);
+async function startMembers() {
+  const cluster = await startCluster(["--no-web", "--config", config]);
+  for (const node of cluster.nodes) {
+    while (!(await hasItsThird(node))) await sleep(20);
   }
-  return nodes;
+  return cluster;
 }
 
 /**
- * @typedef {{ name: string, start(): Promise<Node[]>, options?: object, secret?: string, named?: true,
- *   returns?: true }} Setup
+ * @typedef {{ name: string, start(): Promise<{ nodes: Node[], close(): Promise<void> }>, options?: object,
+ *   secret?: string, named?: true, returns?: true }} Setup
  */
 /** @type {Setup[]} */
 const setups = [
@@ -246,20 +235,20 @@ const setups = [
     options: { token, encryption: "require" },
     secret: randomUUID(),
   },
-  { name: "in a cluster", start: startCluster, options: { token: token() }, secret: randomUUID() },
+  { name: "in a cluster", start: startMembers, options: { token: token() }, secret: randomUUID() },
 ];
 
 for (const setup of setups) {
   describe(setup.name, () => {
-    let nodes;
+    let site;
     let near;
     before(async () => {
-      nodes = await setup.start();
-      near = await connect(nodes[0].url, { module, direct: false, ...setup.options });
+      site = await setup.start();
+      near = await connect(site.nodes[0].url, { module, direct: false, ...setup.options });
     });
     after(async () => {
       await near.close();
-      await Promise.all(nodes.map((node) => node.kill()));
+      await site.close();
     });
     for (const [name, limit, row] of rows) {
       test(`${name}: ${limit}`, async () => {
@@ -269,7 +258,7 @@ for (const setup of setups) {
           seed = setup.returns && randomBytes(32); // with the last attempt's key, this would be a second visit
           return visit(attempt);
         };
-        const { url } = nodes.at(-1);
+        const { url } = site.nodes.at(-1);
         await assertRoundTrips(url, limit, firstVisit);
         // Deliveries have a lane of their own, on which the node first probes a runtime that has restarted.
         if (setup.returns) await assertRoundTrips(url, row === consumeOne ? limit + 1 : limit, visit);

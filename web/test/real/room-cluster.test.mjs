@@ -1,55 +1,34 @@
 // Rooms on three nodes: which clients follow a room away from the queue owner, and a stored document when that dies.
 import assert from "node:assert/strict";
-import { randomUUID } from "node:crypto";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "hyroute";
 import { HyrouteProvider } from "hyroute/yjs";
 import * as Y from "yjs";
-import { freeAddress, Node } from "../../../internal/testbed/launcher.mjs";
+import { startCluster } from "../../../internal/testbed/launcher.mjs";
 
 const service = "hyperty://localhost/destinations/rooms";
-const folder = mkdtempSync(join(tmpdir(), "hyroute-room-cluster-"));
-/** @type {{ node: Node, metrics: string }[]} The queue owner comes first. */
-const members = [];
+/** @type {import("../../../internal/testbed/launcher.mjs").Cluster} */
+let cluster;
+/** @type {import("../../../internal/testbed/launcher.mjs").Node[]} The queue owner comes first. */
+let members;
 
 /** @param {() => unknown} condition */
 async function until(condition) {
   while (!(await condition())) await sleep(20);
 }
 
-/** @param {{ metrics: string }} member @param {string} name */
-async function gauge({ metrics }, name) {
-  const text = await (await fetch(`http://${metrics}/metrics`)).text();
-  return Number(new RegExp(`^hyroute_${name} (.*)`, "m").exec(text)[1]);
-}
-
 before(async () => {
-  const [routes, secret] = [[await freeAddress(), await freeAddress(), await freeAddress()], randomUUID()];
-  for (const route of routes) {
-    const metrics = await freeAddress();
-    const flags = ["--no-web", "--listen", "127.0.0.1:0", "--metrics", metrics, "--room-grace", "5m"];
-    const cluster = ["--cluster", routes.join(), "--cluster-listen", route, "--cluster-secret", secret];
-    members.push({ metrics, node: new Node([...flags, ...cluster, "--data", join(folder, `${members.length}`)]) });
-  }
-  await Promise.all(members.map(({ node }) => node.start()));
-  for (const member of members) {
-    await until(async () => (await fetch(`http://${member.metrics}/readyz`)).ok);
-    await until(async () => (await gauge(member, "room_partitions")) >= 20);
-  }
-  while (!(await gauge(members[0], "queue_owner"))) members.push(members.shift());
+  cluster = await startCluster(["--no-web", "--room-grace", "5m"]);
+  for (const node of cluster.nodes) await until(async () => (await node.metric("room_partitions")) >= 20);
+  const owner = await cluster.owner();
+  members = [owner, ...cluster.nodes.filter((node) => node !== owner)];
 });
-after(async () => {
-  await Promise.all(members.map(({ node }) => node.kill()));
-  rmSync(folder, { recursive: true });
-});
+after(() => cluster.close());
 
 /** @param {import("node:test").TestContext} t @param {import("hyroute").ConnectOptions} [options] */
 async function client(t, options) {
-  const me = await connect(`${members[1].node.url},${members[2].node.url}`, { direct: false, ...options });
+  const me = await connect(`${members[1].url},${members[2].url}`, { direct: false, ...options });
   t.after(() => me.close());
   return me;
 }
@@ -61,7 +40,7 @@ test("a room returns to the well-known service for pins and policies that may ap
   const deny = (attribute, operator, params) => ({
     message: { rules: [{ decision: false, condition: { attribute, operator, params } }] },
   });
-  const id = /^Peers know this node by (\S+)/m.exec((await members[0].node.prints(/^Peers .*\n/m))[0])[1];
+  const id = /^Peers know this node by (\S+)/m.exec((await members[0].prints(/^Peers .*\n/m))[0])[1];
   const plain = await client(t, { policy: deny("source", "equals", "hyperty://localhost/spam"), pins: { bob: id } });
   const choosy = {
     pin: await client(t, { pins: { destinations: id } }),
@@ -90,7 +69,7 @@ test("a stored document on another node is saved across a change of the queue ow
     await provider.whenSynced;
     return provider;
   };
-  const count = () => gauge(members[1], "room_members");
+  const count = () => members[1].metric("room_members");
   let [writer, name] = [undefined, "plan"];
   for (const others = await count(); (await count()) === others; writer = await open(name)) name += "-";
   const reader = await open(name);
@@ -98,7 +77,7 @@ test("a stored document on another node is saved across a change of the queue ow
   writer.doc.getText().insert(0, "before");
   await writer.whenSaved;
 
-  await members[0].node.kill();
+  await cluster.kill(members[0]);
   writer.doc.getText().insert(6, " during");
   assert.equal(writer.saved, false);
   await until(() => text(reader) === "before during");

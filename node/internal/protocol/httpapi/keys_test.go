@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
-	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/embedded"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/budget"
@@ -219,19 +219,22 @@ func TestARestartFreesTheKeyOfACallThatReachedNobody(t *testing.T) {
 	equal(t, received.Load(), 2)
 }
 
+func startCluster(t *testing.T) ([]site, []server.Config) {
+	configs := embedded.Members(t, 3, server.Config{ClusterTimeout: testclient.Timeout})
+	sites := make([]site, len(configs))
+	var group sync.WaitGroup
+	for i := range sites {
+		configs[i].Settings = withLogins()
+		group.Go(func() { sites[i] = start(t, configs[i]) })
+	}
+	group.Wait()
+	return sites, configs
+}
+
 func TestCluster(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	members, sites := ports.Reserve(t, 3), make([]site, 3)
-	var group sync.WaitGroup
-	for i := range sites {
-		config := server.Config{
-			DataDir: t.TempDir(), Settings: withLogins(), ClusterTimeout: testclient.Timeout,
-			Cluster: &server.Cluster{Members: members, Listen: members[i], Secret: secret},
-		}
-		group.Go(func() { sites[i] = start(t, config) })
-	}
-	group.Wait()
+	sites, _ := startCluster(t)
 	checkRepeats(t, sites...)
 	for _, s := range sites {
 		s.call("POST queues/b", "1", key, "k").is(200)

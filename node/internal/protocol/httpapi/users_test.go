@@ -17,7 +17,6 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed"
-	"github.com/hyroute/hyroute/internal/testbed/ports"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/auth"
@@ -179,16 +178,7 @@ func TestALogoutOutlastsARestartAndAnExport(t *testing.T) {
 func TestUsersOfACluster(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
-	members, sites, configs := ports.Reserve(t, 3), make([]site, 3), make([]server.Config, 3)
-	var group sync.WaitGroup
-	for i := range sites {
-		configs[i] = server.Config{
-			DataDir: t.TempDir(), Settings: withLogins(), ClusterTimeout: testclient.Timeout,
-			Cluster: &server.Cluster{Members: members, Listen: members[i], Secret: secret},
-		}
-		group.Go(func() { sites[i] = start(t, configs[i]) })
-	}
-	group.Wait()
+	sites, configs := startCluster(t)
 	old, got := token("ann"), make(chan string, 3)
 	for _, s := range sites {
 		s.device(host.Options{Token: old}, got)
@@ -218,6 +208,7 @@ func TestUsersOfACluster(t *testing.T) {
 	equal(t, sites[away].admits(old), false)
 	equal(t, sites[away].admits(token("ann")), true)
 
+	var group sync.WaitGroup
 	for i := range sites {
 		group.Go(sites[i].Close)
 	}

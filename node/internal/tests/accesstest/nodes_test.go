@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/testbed/embedded"
 	"github.com/hyroute/hyroute/internal/testbed/ports"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
@@ -133,12 +134,13 @@ func TestCluster(t *testing.T) {
 }
 
 func newCluster(t *testing.T) *site {
-	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
-	s, members := newSite(t, 3), ports.Reserve(t, 3)
-	for i := range s.configs {
+	members := embedded.Members(t, 3, server.Config{}) // first, so that the folders are removed after the nodes stop
+	s := newSite(t, len(members))
+	for i, member := range members {
 		c := &s.configs[i]
-		c.DataDir, c.ClusterTimeout = dirs[i], timeouts.Long
-		c.Cluster = &server.Cluster{Members: members, Listen: members[i], Secret: secret}
+		c.DataDir = member.DataDir
+		c.Cluster = member.Cluster
+		c.ClusterTimeout = timeouts.Long
 	}
 	return s
 }

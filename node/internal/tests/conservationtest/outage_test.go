@@ -103,20 +103,20 @@ func (b *backend) awaitAll(set *map[string]bool, names []string) {
 }
 
 // A domain is one node or a cluster.
-type domain []*testbed.Node
+type domain struct{ *testbed.Cluster }
 
-func startDomain(t *testing.T, size int, config string, prepare ...func(*testbed.Node)) (d domain) {
-	members := ports.Reserve(t, size)
-	for _, member := range members {
+func startDomain(t *testing.T, size int, config string, prepare ...func(*testbed.Node)) domain {
+	var nodes []*testbed.Node
+	for range size {
 		n := &testbed.Node{}
 		n.Files, n.Timeout = map[string]string{"node.yaml": config}, testclient.Timeout
 		n.Args = []string{cmp.Or(*binary, must(os.Executable())), "serve", "--config", "node.yaml", "--data", "data",
 			"--listen", testbed.AnyPort, "--stomp", testbed.AnyPort}
-		if size > 1 {
-			n.Args = append(n.Args, "--cluster", strings.Join(members, ","), "--cluster-listen", member,
-				"--cluster-secret", secret)
-		}
-		n.Args = append(n.Args, "--api")
+		nodes = append(nodes, n)
+	}
+	d := domain{testbed.FormCluster(t, nodes...)}
+	for _, n := range nodes {
+		n.Args = append(n.Args, "--api") // last, because TestMain reads the other flags in pairs
 		for _, p := range prepare {
 			p(n)
 		}
@@ -125,37 +125,19 @@ func startDomain(t *testing.T, size int, config string, prepare ...func(*testbed
 				t.Error("a node's log:\n", n.Output())
 			}
 		})
-		must(0, n.Launch(t.Context()))
-		d = append(d, n)
 	}
-	for _, n := range d {
-		must(0, n.AwaitReady(t.Context()))
-	}
+	d.Start()
 	return d
-}
-
-// owner waits for a running node that owns the queues.
-func (d domain) owner() (owner *testbed.Node) {
-	await(func() string {
-		for _, owner = range d {
-			log := owner.Output()
-			if owner.PID() != 0 && (len(d) == 1 ||
-				strings.LastIndex(log, "now owns the queues") > strings.LastIndex(log, "no longer owns the queues")) {
-				return ""
-			}
-		}
-		return "no node owns the queues"
-	})
-	return owner
 }
 
 // killOwner restarts it, in a cluster once another node has taken over.
 func (d domain) killOwner() {
-	n := d.owner()
-	if n.Kill(); len(d) > 1 {
-		d.owner()
+	owner := d.Owner()
+	d.Kill(owner)
+	if len(d.Nodes) > 1 {
+		d.Owner()
 	}
-	must(0, n.Start())
+	must(0, d.Nodes[owner].Start())
 }
 
 // send makes messages and log changes through the HTTP API, and returns their names once they are confirmed.
@@ -164,7 +146,8 @@ func (d domain) send(round int) (names []string) {
 		for kind, route := range map[string]string{"job": "queues/jobs", "news": "topics/news.a", "room": "logs/"} {
 			name := fmt.Sprint(kind, ".", round, ".", i)
 			await(func() string {
-				request := must(http.NewRequest(http.MethodPost, d[i%len(d)].HTTP()+"/api/v1/"+route, strings.NewReader(name)))
+				origin := d.Nodes[i%len(d.Nodes)].HTTP()
+				request := must(http.NewRequest(http.MethodPost, origin+"/api/v1/"+route, strings.NewReader(name)))
 				if request.Close = true; kind == "room" {
 					request.URL.Path += name
 				} else {
@@ -186,7 +169,7 @@ func (d domain) send(round int) (names []string) {
 // witness opens the durable subscription that says which events there were.
 func (d domain) witness(receive func(*testclient.Delivery)) testclient.Client {
 	c := testclient.ConnectSTOMP(testclient.Login{
-		Node: d.owner(), ID: "witness", Durable: true, Manual: true, Receive: receive,
+		Node: d.Nodes[d.Owner()], ID: "witness", Durable: true, Manual: true, Receive: receive,
 	})
 	must(0, c.Subscribe(testclient.Source{From: "topic:///$SYS.events.#"}))
 	return c

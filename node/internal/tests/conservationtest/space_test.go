@@ -61,7 +61,7 @@ func churnLogs(t *testing.T, d domain) {
 	whole.try(func() {
 		s.fill()
 		for round := range rounds {
-			if len(d) == 1 || tier.IsLong() { // a failover takes long
+			if len(d.Nodes) == 1 || tier.IsLong() { // a failover takes long
 				s.killOwnerAt([]roomlog.Stage{roomlog.StagePacked, roomlog.StagePacking}[round%2])
 			}
 			s.deleteScattered()
@@ -87,11 +87,11 @@ func churnLogs(t *testing.T, d domain) {
 
 // killOwnerAt makes the owner kill itself at a stage, if it comes to that.
 func (s *logSpace) killOwnerAt(stage roomlog.Stage) {
-	must(0, os.WriteFile(filepath.Join(s.owner().Dir, crashFile), []byte(stage), 0o600))
+	must(0, os.WriteFile(filepath.Join(s.Nodes[s.Owner()].Dir, crashFile), []byte(stage), 0o600))
 }
 
 func (s *logSpace) restartKilled() {
-	for _, n := range s.domain {
+	for _, n := range s.Nodes {
 		err := os.Remove(filepath.Join(n.Dir, crashFile+".done"))
 		if err == nil {
 			n.Kill()
@@ -102,7 +102,7 @@ func (s *logSpace) restartKilled() {
 
 func (s *logSpace) ask(method, room, body string) (status int, answer string) {
 	s.restartKilled()
-	request := must(http.NewRequest(method, s.domain[0].HTTP()+"/api/v1/logs/"+room, strings.NewReader(body)))
+	request := must(http.NewRequest(method, s.Nodes[0].HTTP()+"/api/v1/logs/"+room, strings.NewReader(body)))
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return 0, err.Error()
@@ -165,7 +165,7 @@ func (s *logSpace) delete(room string) {
 
 // exceeds names a node whose files with a text in their path take more than the limit.
 func (s *logSpace) exceeds(inPath string, limit int64) (problem string) {
-	for i, n := range s.domain {
+	for i, n := range s.Nodes {
 		var size int64
 		must(0, fs.WalkDir(os.DirFS(n.Dir), "data", func(path string, entry fs.DirEntry, err error) error {
 			if err != nil || !strings.Contains(path, inPath) {

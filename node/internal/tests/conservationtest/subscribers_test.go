@@ -61,18 +61,18 @@ func startPeers(t *testing.T, size int) (d domain, peerURL string) {
 	d = startDomain(t, size, config, func(n *testbed.Node) {
 		n.Args[slices.Index(n.Args, "--listen")+1] = ports.Reserve(t, 1)[0]
 	})
-	settings := &destinations.Config{Peers: map[string]destinations.Peer{"localhost": {URL: d[0].URL()}}}
+	settings := &destinations.Config{Peers: map[string]destinations.Peer{"localhost": {URL: d.Nodes[0].URL()}}}
 	t.Cleanup(must(server.Start(server.Config{Domain: "peer.localhost", Listen: listen, Settings: settings})).Close)
 	return d, peerURL
 }
 
 func playSubscribers(t *testing.T, size, first, end int) {
 	d, peerURL := startPeers(t, size)
-	publisher := must(host.Connect(t.Context(), d[0].URL(), host.Options{NoDirect: true}))
+	publisher := must(host.Connect(t.Context(), d.Nodes[0].URL(), host.Options{NoDirect: true}))
 	defer publisher.Close()
 	var all []*subscriber
 	for seed := first; seed < end; seed++ {
-		s := &subscriber{t: t, publisher: publisher, url: d[seed/3%size].URL()}
+		s := &subscriber{t: t, publisher: publisher, url: d.Nodes[seed/3%size].URL()}
 		s.Rand, s.prefix = rand.New(rand.NewPCG(uint64(seed), 0)), fmt.Sprint("s", seed)
 		s.topic, s.options = s.prefix, host.Options{Key: must(identity.New()), NoDirect: true}
 		switch seed % 3 {

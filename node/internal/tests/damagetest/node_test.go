@@ -69,13 +69,13 @@ func newCluster(t *testing.T) []*node {
 }
 
 func newMembers(t *testing.T) (members []*node) {
-	routes := ports.Reserve(t, 3)
-	for i, route := range routes {
-		n := newNode(t, "--cluster", strings.Join(routes, ","), "--cluster-listen", route,
-			"--cluster-member", fmt.Sprint("member", i))
-		n.Env = []string{"HYROUTE_CLUSTER_SECRET=" + strings.Repeat("0123456789abcdef", 4)}
+	var processes []*testbed.Node
+	for i := range 3 {
+		n := newNode(t, "--cluster-member", fmt.Sprint("member", i))
 		members = append(members, n)
+		processes = append(processes, &n.Node)
 	}
+	testbed.FormCluster(t, processes...)
 	return members
 }
 

@@ -12,14 +12,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/embedded"
 	"github.com/hyroute/hyroute/internal/testbed/logclient"
-	"github.com/hyroute/hyroute/internal/testbed/ports"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
@@ -29,7 +28,6 @@ import (
 const (
 	statedTime = 5 * time.Minute // docs/stored-rooms.md#erasing
 	neighbours = 8
-	secret     = "a-secret-of-thirty-two-bytes-or-more"
 	scrubbed   = "erased log entries are removed"
 )
 
@@ -47,85 +45,29 @@ func TestMain(m *testing.M) {
 
 // A site is a single node or a cluster.
 type site struct {
-	t      *testing.T
-	dirs   []string
-	routes []string
-	nodes  []*server.Server
-	config string // the file; may be empty
-	idle   bool   // nothing is written after the erasure
-	log    testbed.Buffer
+	*embedded.Cluster
+	t    *testing.T
+	idle bool // nothing is written after the erasure
+	log  testbed.Buffer
 }
 
 func newSite(t *testing.T, size int) *site {
-	s := &site{t: t, nodes: make([]*server.Server, size)}
-	for range size {
-		s.dirs = append(s.dirs, t.TempDir())
-	}
-	if size > 1 {
-		s.routes = ports.Reserve(t, size)
-	}
-	t.Cleanup(func() {
-		s.stopAll()
+	s := &site{t: t}
+	t.Cleanup(func() { // first, so that it runs after the nodes have stopped
 		if t.Failed() || testing.Verbose() {
 			t.Log(s.log.String())
 		}
 	})
+	config := server.Config{Logger: slog.New(slog.NewTextHandler(&s.log, nil))}
+	if size > 1 {
+		config.ClusterTimeout = timeouts.Short
+	}
+	s.Cluster = embedded.NewCluster(t, size, config)
 	return s
 }
 
-// startAll starts the nodes that do not run.
-func (s *site) startAll() {
-	var starts sync.WaitGroup
-	for i, node := range s.nodes {
-		if node == nil {
-			starts.Go(func() { s.start(i) })
-		}
-	}
-	starts.Wait()
-	if s.t.Failed() {
-		s.t.FailNow()
-	}
-}
-
-func (s *site) start(i int) {
-	c := server.Config{Listen: "127.0.0.1:0", DataDir: s.dirs[i], Logger: slog.New(slog.NewTextHandler(&s.log, nil))}
-	c.ConfigFile = s.config
-	if s.routes != nil {
-		c.Cluster = &server.Cluster{Members: s.routes, Listen: s.routes[i], Secret: secret}
-		c.ClusterTimeout = timeouts.Short
-	}
-	node, err := server.Start(c)
-	if err != nil {
-		s.t.Error(err)
-	}
-	s.nodes[i] = node
-}
-
-func (s *site) stop(i int) {
-	if s.nodes[i] != nil {
-		s.nodes[i].Close()
-		s.nodes[i] = nil
-	}
-}
-
-func (s *site) stopAll() {
-	var stops sync.WaitGroup
-	for i := range s.nodes {
-		stops.Go(func() { s.stop(i) })
-	}
-	stops.Wait()
-}
-
-func (s *site) owner() (owner int) {
-	testbed.Eventually(s.t, "a node owns the logs", func() bool {
-		owner = slices.IndexFunc(s.nodes, func(n *server.Server) bool { return n != nil && n.Services().Broker != nil })
-		return owner >= 0
-	})
-	return owner
-}
-
 func (s *site) connect() logclient.Client {
-	c, err := logclient.Connect(s.t.Context(), s.nodes[s.owner()].URL())
+	c, err := logclient.Connect(s.t.Context(), s.Nodes[s.Owner()].URL())
 	check(s.t, err)
 	s.t.Cleanup(func() { c.Close() })
 	return c
@@ -133,9 +75,9 @@ func (s *site) connect() logclient.Client {
 
 // search returns the files that have the text.
 func (s *site) search(text string) (files []string) {
-	for _, dir := range s.dirs {
+	for _, config := range s.Configs {
 		// NATS may delete any file meanwhile.
-		_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
+		_ = filepath.WalkDir(config.DataDir, func(path string, _ fs.DirEntry, _ error) error {
 			if data, _ := os.ReadFile(path); bytes.Contains(data, []byte(text)) {
 				files = append(files, path)
 			}
@@ -165,11 +107,11 @@ func (s *site) fill(c logclient.Client, text string) {
 	}
 	s.append(c, "chat", 1, "before")
 	s.append(c, "chat", 2, text)
-	s.awaitIn("_journal", text, len(s.dirs))
-	s.awaitIn("_logs", text, len(s.dirs))
+	s.awaitIn("_journal", text, len(s.Nodes))
+	s.awaitIn("_logs", text, len(s.Nodes))
 	after := rand.Text()
 	s.append(c, "chat", 3, after)
-	s.awaitIn("_logs", after, len(s.dirs))
+	s.awaitIn("_logs", after, len(s.Nodes))
 }
 
 func (s *site) erase(c logclient.Client) {
@@ -205,7 +147,7 @@ func (s *site) watch(text string) {
 }
 
 func (s *site) checkOthersAreWhole() logclient.Client {
-	s.startAll()
+	s.Start()
 	c := s.connect()
 	for i := range neighbours {
 		got, err := c.Read(s.t.Context(), fmt.Sprint("other.", i))
@@ -242,7 +184,7 @@ func TestErasedBytesLeaveTheFolders(t *testing.T) {
 			}
 			t.Parallel()
 			s := newSite(t, c.size)
-			s.startAll()
+			s.Start()
 			client := s.connect()
 			text := rand.Text() // no compression can hide it
 			s.fill(client, text)
@@ -258,8 +200,8 @@ func TestErasedBytesLeaveTheFolders(t *testing.T) {
 
 func eraseAndRestart(s *site, c logclient.Client) {
 	s.erase(c)
-	s.stopAll()
-	s.startAll()
+	s.Close()
+	s.Start()
 }
 
 func eraseAndRest(s *site, c logclient.Client) {
@@ -270,17 +212,17 @@ func eraseAndRest(s *site, c logclient.Client) {
 // eraseAndStopOwner leaves the scrub to the next owner.
 func eraseAndStopOwner(s *site, c logclient.Client) {
 	s.erase(c)
-	s.stop(s.owner())
-	s.owner()
-	s.startAll()
+	s.Kill(s.Owner())
+	s.Owner()
+	s.Start()
 }
 
 // eraseWithoutOneMember brings the member back after the others have scrubbed their files.
 func eraseWithoutOneMember(s *site, c logclient.Client) {
-	s.stop((s.owner() + 1) % len(s.nodes))
+	s.Kill((s.Owner() + 1) % len(s.Nodes))
 	s.erase(c)
 	testbed.Eventually(s.t, "the owner waits for the member", func() bool {
 		return strings.Contains(s.log.String(), "members are away")
 	})
-	s.startAll()
+	s.Start()
 }

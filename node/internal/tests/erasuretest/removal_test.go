@@ -25,8 +25,8 @@ func (s *site) ask(c logclient.Client, q roomwire.LogRequest, payload []byte) ro
 
 // retain applies limits to the chat.
 func (s *site) retain(c logclient.Client, limits string) {
-	check(s.t, os.WriteFile(s.config, []byte("roomLogs: [{match: chat, "+limits+"}]"), 0o600))
-	check(s.t, s.nodes[s.owner()].Reload())
+	check(s.t, os.WriteFile(s.Configs[0].ConfigFile, []byte("roomLogs: [{match: chat, "+limits+"}]"), 0o600))
+	check(s.t, s.Nodes[s.Owner()].Reload())
 	s.ask(c, roomwire.LogRequest{Do: roomwire.LogInfo}, nil)
 }
 
@@ -39,7 +39,7 @@ var removals = map[string]func(*site, logclient.Client){
 	"trimming": func(s *site, c logclient.Client) { // of a closed log, most of whose blob stays in use
 		last := rand.Text()
 		s.append(c, "chat", 4, last+strings.Repeat(".", 950))
-		s.awaitIn("_logs", last, len(s.dirs))
+		s.awaitIn("_logs", last, len(s.Nodes))
 		s.retain(c, "maxBytes: 1KiB, trim: true")
 	},
 	"snapshot": func(s *site, c logclient.Client) {
@@ -63,18 +63,21 @@ func TestEachRemovalLeavesExportsAndFolders(t *testing.T) {
 				}
 				t.Parallel()
 				s := newSite(t, size)
-				s.config = filepath.Join(t.TempDir(), "node.yaml")
-				check(t, os.WriteFile(s.config, []byte("{}"), 0o600))
-				s.startAll()
+				file := filepath.Join(t.TempDir(), "node.yaml")
+				check(t, os.WriteFile(file, []byte("{}"), 0o600))
+				for i := range s.Configs {
+					s.Configs[i].ConfigFile = file
+				}
+				s.Start()
 				client := s.connect()
 				text := rand.Text()
 				s.fill(client, text)
 				remove(s, client)
-				s.stopAll() // the next run must know of the removal
+				s.Close() // the next run must know of the removal
 				if size == 1 {
 					s.checkExportLacks(text)
 				}
-				s.startAll()
+				s.Start()
 				s.awaitRemoval(text)
 				if files := s.search(text); len(files) > 0 {
 					t.Fatalf("the removed entry is in %q", files)
@@ -87,7 +90,7 @@ func TestEachRemovalLeavesExportsAndFolders(t *testing.T) {
 
 func (s *site) checkExportLacks(text string) {
 	var archive bytes.Buffer
-	_, err := server.Export(s.t.Context(), server.Config{DataDir: s.dirs[0]}, &archive, server.TransferOptions{})
+	_, err := server.Export(s.t.Context(), server.Config{DataDir: s.Configs[0].DataDir}, &archive, server.TransferOptions{})
 	check(s.t, err)
 	if got := archive.String(); strings.Contains(got, text) || !strings.Contains(got, "7777777777") {
 		s.t.Error("the archive has the removed entry, or lacks another log")
@@ -98,7 +101,7 @@ func TestErasingAUserWithoutEntriesStartsAScrub(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	s := newSite(t, 1)
-	s.startAll()
+	s.Start()
 	s.ask(s.connect(), roomwire.LogRequest{Do: roomwire.LogErase, User: "ann"}, nil)
 	testbed.Eventually(t, "the node has finished", func() bool { return strings.Contains(s.log.String(), scrubbed) })
 }

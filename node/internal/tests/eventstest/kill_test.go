@@ -16,7 +16,6 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed"
-	"github.com/hyroute/hyroute/internal/testbed/ports"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/auth"
@@ -29,10 +28,10 @@ func must[T any](value T, err error) T { return testclient.Must(value, err) }
 
 // A site is the nodes of a domain, and a backend with a durable subscription to their events.
 type site struct {
+	*testbed.Cluster
 	t      *testing.T
 	ctx    context.Context
 	config string // the file
-	nodes  []*testbed.Node
 	urls   []string
 
 	mu     sync.Mutex
@@ -41,22 +40,14 @@ type site struct {
 }
 
 func newSite(t *testing.T, count int, options string) *site {
-	dir, at := t.TempDir(), ports.Reserve(t, 2*count)
+	dir := t.TempDir()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*testclient.Timeout)
 	t.Cleanup(cancel)
 	s := &site{t: t, ctx: ctx, config: filepath.Join(dir, "node.yaml")}
 	s.ids, s.events = map[string]bool{}, map[string][]string{}
 	s.configure(options)
-	for i := range count {
-		flags := []string{"--listen", at[i], "--config", s.config, "--data", fmt.Sprint(dir, "/", i)}
-		if members := at[count:]; count > 1 {
-			flags = append(flags,
-				"--cluster", strings.Join(members, ","), "--cluster-listen", members[i], "--cluster-secret", secret)
-		}
-		s.nodes, s.urls = append(s.nodes, testbed.Current().NewNode(t, flags...)), append(s.urls, "ws://"+at[i]+"/ws")
-		must(0, s.nodes[i].Launch(ctx))
-	}
-	s.awaitNodes()
+	s.Cluster = testbed.Current().StartCluster(t, count, "--config", s.config)
+	s.urls = s.URLs()
 	events := s.connect("backend", s.urls).Topic("$SYS.events.#")
 	must(events.Subscribe(ctx, s.receive, host.ConsumeOptions{Durable: "all"}))
 	return s
@@ -66,12 +57,6 @@ func newSite(t *testing.T, count int, options string) *site {
 func (s *site) configure(options string) {
 	const format = "auth: {jwt: {secret: %s}}\nevents: {publish: [users, rooms, members, logs], logInterval: 1h, %s}"
 	must(0, os.WriteFile(s.config, fmt.Appendf(nil, format, secret, options), 0o600))
-}
-
-func (s *site) awaitNodes() {
-	for _, n := range s.nodes {
-		must(0, n.AwaitReady(s.ctx))
-	}
 }
 
 func (s *site) connect(user string, urls []string) *host.Runtime {
@@ -143,20 +128,19 @@ func (s *site) expectVisitors(events int, all ...visitor) {
 
 // disrupt kills each node and later stops each one. It returns those who reconnect, and those who never do.
 func (s *site) disrupt() (staying, lost []visitor) {
-	for i := range s.nodes {
+	for i := range s.Nodes {
 		staying = append(staying, s.arrive(fmt.Sprint("staying", i), slices.Concat(s.urls[i:], s.urls[:i])))
 	}
 	must(0, staying[0].log.Append(s.ctx, "announced at once"))
 	s.expect("log staying0", "changed")
 	must(0, staying[0].log.Append(s.ctx, "announced by the next owner"))
 	for _, signal := range []os.Signal{os.Kill, syscall.SIGTERM} {
-		for i, n := range s.nodes {
+		for i, n := range s.Nodes {
 			v := s.arrive(fmt.Sprint("lost", len(lost)), s.urls[i:i+1])
 			_ = n.Stop(signal, testclient.Timeout) // a kill is an error
 			v.Close()
 			lost = append(lost, v)
-			must(0, n.Launch(s.ctx))
-			s.awaitNodes()
+			s.Start()
 		}
 	}
 	s.expect("log staying0", "changed", "changed")
@@ -173,9 +157,9 @@ func TestRestartsKeepWhatWasAnnounced(t *testing.T) {
 	for _, v := range all {
 		v.Close()
 	}
-	s.nodes[0].Kill()
+	s.Kill(0)
 	s.configure("grace: 1ms, recoveryGrace: 1ms")
-	must(0, s.nodes[0].Start())
+	s.Start()
 	s.expectVisitors(2, all...)
 }
 

@@ -2,13 +2,12 @@ package openingtest
 
 import (
 	"fmt"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed"
-	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/embedded"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/destinations"
@@ -16,31 +15,8 @@ import (
 )
 
 func startCluster(t *testing.T) []*server.Server {
-	members := ports.Reserve(t, 3)
-	nodes := make([]*server.Server, len(members))
-	failures := make([]error, len(members))
-	var group sync.WaitGroup
-	for i, member := range members {
-		config := server.Config{
-			Listen: "127.0.0.1:0", DataDir: t.TempDir(), ClusterTimeout: timeouts.Long,
-			Cluster:  &server.Cluster{Members: members, Listen: member, Secret: signingKey},
-			Settings: &destinations.Config{Auth: destinations.Auth{JWT: &destinations.JWT{Secret: signingKey}}},
-		}
-		group.Go(func() { nodes[i], failures[i] = server.Start(config) })
-	}
-	group.Wait()
-	t.Cleanup(func() {
-		for _, node := range nodes {
-			if node != nil {
-				group.Go(node.Close)
-			}
-		}
-		group.Wait()
-	})
-	for _, err := range failures {
-		testbed.Check(t, err)
-	}
-	return nodes
+	settings := &destinations.Config{Auth: destinations.Auth{JWT: &destinations.JWT{Secret: signingKey}}}
+	return embedded.StartCluster(t, 3, server.Config{ClusterTimeout: timeouts.Long, Settings: settings}).Nodes
 }
 
 // A cluster needs real time. A busy machine can only raise a count, so a use that takes too long is tried again on a

@@ -3,17 +3,13 @@ package overloadtest
 import (
 	"flag"
 	"fmt"
-	"io"
-	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed"
-	"github.com/hyroute/hyroute/internal/testbed/ports"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
@@ -31,13 +27,13 @@ func TestFailovers(t *testing.T) {
 	c := gather(t, backend, *clients/roomSize*roomSize, nodes.connect)
 	require(t, "every client hears", c.checkHearing(t.Context(), timeouts.Long))
 	for n := 1; n <= tier.Seeds(10); n++ {
-		owner := nodes.owner()
+		owner := nodes.Owner()
 		killed := time.Now()
-		owner.Kill()
-		nodes.awaitCrowd(c, owner)
+		nodes.Kill(owner)
+		nodes.awaitCrowd(c, nodes.Nodes[owner])
 		t.Logf("failover %d: the crowd was back after %v", n, time.Since(killed).Round(100*time.Millisecond))
-		testbed.Check(t, owner.Start())
-		nodes.awaitCopies()
+		nodes.Start()
+		nodes.AwaitCopies()
 		nodes.awaitCrowd(c, nil)
 		require(t, "no client ends", c.forEach((*client).checkAlive))
 		require(t, "every client hears", c.checkHearing(t.Context(), timeouts.Long))
@@ -46,32 +42,22 @@ func TestFailovers(t *testing.T) {
 
 // A cluster is three processes with storage.
 type cluster struct {
-	t     *testing.T
-	nodes []*testbed.Node
-	urls  []string
+	*testbed.Cluster
+	t    *testing.T
+	urls []string
 }
 
 func startCluster(t *testing.T) *cluster {
-	c := &cluster{t: t}
-	addresses := ports.Reserve(t, 2*clusterSize)
-	members := addresses[clusterSize:]
-	for i, member := range members {
-		node := testbed.Current().NewNode(t, "--listen", addresses[i], "--data", t.TempDir(), "--metrics", testbed.AnyPort,
-			"--cluster", strings.Join(members, ","), "--cluster-listen", member, "--cluster-secret", secret)
-		testbed.Check(t, node.Launch(t.Context()))
-		c.nodes = append(c.nodes, node)
-		c.urls = append(c.urls, "ws://"+addresses[i]+"/ws")
-	}
+	c := &cluster{Cluster: testbed.Current().NewCluster(t, clusterSize, "--metrics", testbed.AnyPort), t: t}
 	t.Cleanup(c.logOutputIfFailed)
-	for _, node := range c.nodes {
-		testbed.Check(t, node.AwaitReady(t.Context()))
-	}
-	c.awaitCopies()
+	c.Start()
+	c.urls = c.URLs()
+	c.AwaitCopies()
 	return c
 }
 
 func (c *cluster) logOutputIfFailed() {
-	for i, node := range c.nodes {
+	for i, node := range c.Nodes {
 		if c.t.Failed() {
 			c.t.Logf("node %d:\n%s", i, node.Output())
 		}
@@ -84,39 +70,14 @@ func (c *cluster) connect(index int) (*host.Runtime, error) {
 	return host.Connect(c.t.Context(), urls, host.Options{Domain: "localhost", NoDirect: true})
 }
 
-func (c *cluster) owner() (owner *testbed.Node) {
-	require(c.t, "the cluster has an owner", await(func() error {
-		for _, owner = range c.nodes {
-			if metricsOf(owner)["hyroute_queue_owner"] == 1 {
-				return nil
-			}
-		}
-		return fmt.Errorf("none of %d nodes owns the queues", len(c.nodes))
-	}))
-	return owner
-}
-
-// awaitCopies waits until the cluster can lose any node.
-func (c *cluster) awaitCopies() {
-	require(c.t, "the copies catch up", await(func() error {
-		for i, node := range c.nodes {
-			m := metricsOf(node)
-			if m["hyroute_storage_copy_complete"] == 0 || m["hyroute_replicas_current"] < m["hyroute_replicas"] {
-				return fmt.Errorf("node %d is behind", i)
-			}
-		}
-		return nil
-	}))
-}
-
 // awaitCrowd waits until the nodes other than dead have all consumers and members. It sends no messages, because a
 // client's own traffic could make up for a lost notice.
 func (c *cluster) awaitCrowd(all *crowd, dead *testbed.Node) {
 	err := await(func() error {
 		var consumers, members int
-		for _, node := range c.nodes {
+		for _, node := range c.Nodes {
 			if node != dead {
-				m := metricsOf(node)
+				m := testbed.Metrics(node.MetricsURL())
 				consumers += m["hyroute_consumers"]
 				members += m["hyroute_room_members"]
 			}
@@ -142,26 +103,4 @@ func await(check func() error) error {
 		}
 		time.Sleep(500 * time.Millisecond)
 	}
-}
-
-// metricsOf returns the metrics that are integers, or none if the node does not answer.
-func metricsOf(node *testbed.Node) map[string]int {
-	client := http.Client{Timeout: timeouts.Short}
-	response, err := client.Get(node.Printed("Metrics "))
-	if err != nil {
-		return nil
-	}
-	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
-	if err != nil {
-		return nil
-	}
-	metrics := map[string]int{}
-	for line := range strings.Lines(string(text)) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if number, err := strconv.Atoi(value); err == nil {
-			metrics[name] = number
-		}
-	}
-	return metrics
 }
