@@ -268,7 +268,8 @@ for (const setup of setups) {
 }
 
 test("calls that a refused login has failed do not follow a later one", async (t) => {
-  const [node] = await startSingle(["--config", config]);
+  const { nodes } = await startSingle(["--config", config]);
+  const [node] = nodes;
   const near = await connect(node.url, { module, direct: false, token });
   const watched = await near.join("watched");
   const joined = [];
