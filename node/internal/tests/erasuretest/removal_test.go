@@ -90,7 +90,8 @@ func TestEachRemovalLeavesExportsAndFolders(t *testing.T) {
 
 func (s *site) checkExportLacks(text string) {
 	var archive bytes.Buffer
-	_, err := server.Export(s.t.Context(), server.Config{DataDir: s.Configs[0].DataDir}, &archive, server.TransferOptions{})
+	source := server.Config{DataDir: s.Configs[0].DataDir}
+	_, err := server.Export(s.t.Context(), source, &archive, server.TransferOptions{})
 	check(s.t, err)
 	if got := archive.String(); strings.Contains(got, text) || !strings.Contains(got, "7777777777") {
 		s.t.Error("the archive has the removed entry, or lacks another log")
