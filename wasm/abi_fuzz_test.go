@@ -263,7 +263,7 @@ func TestLengthsAtTheBorder(t *testing.T) {
 	tier.Integration(t)
 	l := load(t)
 	running := l.start(t)
-	for _, size := range []int32{-1, -1 << 31, door.MaxInput + 1, 1<<31 - 1} {
+	for _, size := range []int32{-1, -1 << 31, 4*door.MaxInput + 1, 1<<31 - 1} {
 		if at := running.number("input", api.EncodeI32(size)); at != 0 {
 			t.Errorf("input(%d) gave a buffer at %d", size, at)
 		}
@@ -276,7 +276,7 @@ func TestLengthsAtTheBorder(t *testing.T) {
 		}
 	}
 	// The largest input fits, and its buffer does not stay.
-	if at := running.number("input", door.MaxInput); at == 0 {
+	if at := running.number("input", 4*door.MaxInput); at == 0 {
 		t.Error("no buffer of the largest size")
 	}
 	if n, out := running.call("step", []byte("at now=1\n"), 9); n >= 0 || !strings.Contains(string(out), "no machine") {

@@ -1,8 +1,8 @@
 package door
 
-// MaxInput is the maximum input size in bytes. It holds the records of a full table of sessions, which may be twice as
-// long as its snapshot.
-const MaxInput = 256 << 20
+// inputLimit is the maximum input size in bytes. It holds the records of a full table of sessions, which may be twice
+// as long as its snapshot.
+const inputLimit = 4 * MaxInput
 
 // maxCores bounds the numbers that Select takes. An instance's memory is full long before.
 const maxCores = 1 << 20
@@ -17,9 +17,9 @@ type Port struct {
 	output   []byte
 }
 
-// Input returns the input buffer, with at least size bytes. It returns nil if size is negative or above MaxInput.
+// Input returns the input buffer, with at least size bytes. It returns nil if size is negative or too large.
 func (p *Port) Input(size int32) []byte {
-	if size < 0 || size > MaxInput {
+	if size < 0 || size > inputLimit {
 		return nil
 	}
 	// Large inputs (snapshots) are rare, so a large buffer is released at the next small input.
@@ -122,3 +122,6 @@ func (p *Port) refuse(why string) int32 {
 	p.output = []byte(why)
 	return -int32(len(why))
 }
+
+// MaxInput is the input size in bytes that the module of every release accepts. This one accepts four times as much.
+const MaxInput = 64 << 20
