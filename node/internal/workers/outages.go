@@ -117,13 +117,16 @@ func (all *outages) timedOut(dialled time.Time) {
 	}
 }
 
-// started records that an object has finished its start.
-func (all *outages) started(o *object) {
+// started records that an object has finished its start. Its excuse lasts for a further time, in which it returns to its
+// rooms and consumers.
+func (all *outages) started(o *object, further time.Duration) {
 	all.mu.Lock()
 	if current := all.excused[o]; current != nil {
 		all.lastStart.began = current.began
 		all.lastStart.ended = time.Now()
 		all.answered = time.Now()
+		endExcuse := current.endExcuse
+		current.endExcuse = func() { time.AfterFunc(further, endExcuse) }
 	}
 	all.mu.Unlock()
 	all.end(o)

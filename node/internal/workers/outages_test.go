@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -124,10 +125,18 @@ func TestAnObjectIsExcusedUntilItHasStarted(t *testing.T) {
 			})
 			readToEnd(conn)
 		}))
+		var delays []time.Duration
 		for name, ends := range n.ended {
-			if at, _ := started.Load(name); len(ends) != 1 || at != ends[0] {
-				t.Errorf("%s started at %v, and its excuses ended at %v", name, at, ends)
+			at, _ := started.Load(name)
+			if len(ends) != 1 {
+				t.Fatalf("the excuses of %s ended at %v", name, ends)
 			}
+			delays = append(delays, ends[0].Sub(at.(time.Time)))
+		}
+		// The objects that have yet to start are busy, so only the last one needs no further time.
+		least, most := slices.Min(delays), slices.Max(delays)
+		if least != 0 || most == 0 || most > turnsToReturn*count*timePerObject {
+			t.Errorf("excuses have outlasted a start by %v to %v", least, most)
 		}
 		if len(n.ended) != count {
 			t.Errorf("%d excuses have ended", len(n.ended))

@@ -98,7 +98,7 @@ func (p *proxy) forwardToNode() error {
 		p.mark.set(false)
 		if kind == websocket.MessageText && (string(data) == saysListening || string(data) == saysNotListening) {
 			p.object.pool.setListening(p.object, string(data) == saysListening)
-			p.object.pool.outages.started(p.object)
+			p.object.pool.outages.started(p.object, turnsToReturn*p.object.pool.workload.queueTime())
 			continue
 		}
 		p.spoke.raise()

@@ -12,6 +12,8 @@ const (
 	timePerObject = 250 * time.Millisecond
 	maxQueueTime  = 2 * time.Minute
 	queueReview   = time.Second
+	// turnsToReturn is how often an object that has started waits behind the busy ones, until it is back in its rooms.
+	turnsToReturn = 2
 )
 
 var errNoAnswer = errors.New("the worker has not answered in time")
