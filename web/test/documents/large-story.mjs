@@ -164,6 +164,8 @@ export class LargeStory {
       for (const update of updates) Y.applyUpdate(this.#truth, update);
     });
     await Promise.all(updates.map((update) => log.append(update)));
+    // Its leave causes a comparison, in which a released member would send what a slow one is still reading.
+    await this.#settle();
     await room.leave();
   }
 
@@ -204,7 +206,6 @@ export class LargeStory {
     this.#allow(this.#visitors, { up: count, down: count * (cost.entry + 20) });
     const earlier = this.#snapshots.length;
     await this.#save(count);
-    await this.#settle();
     while (this.#snapshots.length === earlier) await this.#type(5);
     await this.#type(10);
   }
@@ -245,6 +246,9 @@ export class LargeStory {
 
   /** @param {Visitor} visitor @param {"keys" | "drags"} work */
   async #goOffline(visitor, work) {
+    // A cut right after a download would lose its last acknowledgements, and so repeat its end.
+    await this.#type(5);
+    await this.#settle();
     const { router, provider } = visitor;
     const others = this.#present.filter((other) => other !== visitor);
     const snapshots = this.#snapshots.length;
