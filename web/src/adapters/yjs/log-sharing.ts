@@ -4,8 +4,8 @@ import { LogWatch } from "./log-watch.ts";
 import type { Peers } from "./peers.ts";
 import { StallTimer } from "./stall-timer.ts";
 
-// Without progress for so many milliseconds, the members sync without the log.
-const longestWait = 3000;
+// Without progress for so many milliseconds, the members sync without the log. A failover takes less.
+const longestWait = 10_000;
 
 export interface SharingHooks {
   /** The provider has `store`. */
