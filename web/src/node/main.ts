@@ -9,7 +9,9 @@ import { loadPackage, moduleIfMissing } from "./resources.ts";
 export * from "../index.ts";
 
 export function connect(url: Parameters<typeof connectWith>[0], options: ConnectOptions = {}): Promise<Runtime> {
-  if (!platformKeys) usePlatformKeys(nodeKeys());
+  // webpack's optimiser turns the same as one conditional call into a syntax error.
+  const keys = platformKeys ?? nodeKeys();
+  usePlatformKeys(keys);
   if (typeof options !== "object") return connectWith(url, options);
   const WebSocket = options?.WebSocket || nodeWebSocket(loadPackage);
   const module = options?.module ?? moduleIfMissing();
