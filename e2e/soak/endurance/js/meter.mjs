@@ -39,9 +39,13 @@ function subclass(Base, file) {
   return Metered;
 }
 
-const { instantiate } = WebAssembly;
-WebAssembly.instantiate = async (module, imports) => {
-  const { exports } = await instantiate(module, imports);
+const { instantiate, Instance } = WebAssembly;
+WebAssembly.instantiate = async (module, imports) => metered(await instantiate(module, imports));
+// In workerd, the client makes its instance synchronously.
+WebAssembly.Instance = new Proxy(Instance, { construct: (_, values) => metered(new Instance(...values)) });
+
+/** @param {WebAssembly.Instance} instance */
+function metered({ exports }) {
   const step = (inputSize) => {
     const outputSize = exports.step_packed(inputSize);
     core = exports;
@@ -49,13 +53,13 @@ WebAssembly.instantiate = async (module, imports) => {
     work["bytes through the ABI"] += inputSize + outputSize;
     return outputSize;
   };
-  const snapshot = () => {
-    const size = exports.snapshot();
+  const counted = (name) => (argument) => {
+    const size = exports[name](argument);
     work["bytes through the ABI"] += size;
     return size;
   };
-  return { exports: { ...exports, step_packed: step, snapshot } };
-};
+  return { exports: { ...exports, step_packed: step, snapshot: counted("snapshot"), changes: counted("changes") } };
+}
 
 // A weak reference holds its target until the end of the task, and a native object holds its own for one more cycle.
 async function collectGarbage() {
