@@ -3,6 +3,8 @@ package p2p
 import (
 	"encoding/json"
 	"fmt"
+	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -90,6 +92,11 @@ func (s *Stub) renegotiated(kind, value string) error {
 // refreshServers gives the connection the current STUN and TURN servers, because their credentials expire.
 func (s *Stub) refreshServers() {
 	c := s.endpoint.configuration()
+	// Pion replaces its list without waiting for a gathering that has just begun to read it.
+	isSame := func(a, b webrtc.ICEServer) bool { return reflect.DeepEqual(a, b) }
+	if slices.EqualFunc(c.ICEServers, s.connection.GetConfiguration().ICEServers, isSame) {
+		return
+	}
 	if err := s.connection.SetConfiguration(c); err != nil {
 		s.complain("the node's ICE servers", err)
 	}

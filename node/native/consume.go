@@ -65,7 +65,7 @@ func (r *request) renew(cons *consumer, from destinations.Resolution) (*consumer
 	if wasParked {
 		cons.sender().resume(true)
 	}
-	cons.notesRetained = r.NotesRetained
+	cons.notesRetained.Store(r.NotesRetained)
 	if r.Retained {
 		binding, err := bindingOf(r, cons.guard)
 		if err != nil {
@@ -97,8 +97,9 @@ func (r *request) startConsumer(
 		service: r.service, client: c, to: r.To, lane: lane, at: from.Destination.String(), epoch: newEpoch(),
 		window: min(cmp.Or(max(r.Credit, 0), defaultWindow), maxWindow), guard: guard,
 		address: to, passive: r.Passive, ofTopic: from.Routing == address.Multicast, lease: newLease(),
-		observes: r.Observe, survived: r.Epoch != 0, notesRetained: r.NotesRetained,
+		observes: r.Observe, survived: r.Epoch != 0,
 	}
+	cons.notesRetained.Store(r.NotesRetained)
 	cons.losses.cons = cons
 	cons.expiry.cons = cons
 	cons.expiry.enabled = r.SkipsExpired

@@ -39,7 +39,7 @@ type consumer struct {
 	// An observer's subscription is always a cache, like a parked one, so that it holds up nobody.
 	observes bool
 
-	notesRetained bool // see message.DestinationRequest
+	notesRetained atomic.Bool // see message.DestinationRequest; a repeated request sets it while the sender runs
 
 	losses lossReporter
 	expiry clientExpiry

@@ -118,7 +118,8 @@ func (s *sessionSender) head(t transmission, d *broker.Delivery) []byte {
 	head, err := json.Marshal(message.DestinationDelivery{
 		Delivery: t.number, Epoch: s.cons.epoch, From: m.To.String(), User: m.User, Redelivered: d.Again || t.repeat,
 		Properties: p, Follows: t.follows, Receipt: s.receipts != noReceipts, LeaseEnd: s.leaseEnd(),
-		Revision: s.marks[t.number], Expires: s.cons.expiry.expiryOf(m), Retains: s.cons.notesRetained && m.Retain,
+		Revision: s.marks[t.number], Expires: s.cons.expiry.expiryOf(m),
+		Retains: m.Retain && s.cons.notesRetained.Load(),
 	})
 	if err != nil {
 		panic("native: cannot encode a delivery: " + err.Error())
