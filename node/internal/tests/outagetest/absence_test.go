@@ -120,9 +120,11 @@ func TestVanishedClientsKeepNoNewOnesOut(t *testing.T) {
 		router.PointAt(unreachable)
 		router.Cut()
 		time.Sleep(time.Second)
+		synctest.Wait() // the node reviews its memory at this very moment
 		memory := node.Services().Budget
 		cached := memory.UsedBy(budget.DepartedClients) // by the node's own runtime, which fills the cache's share
 		time.Sleep(11 * time.Second)
+		synctest.Wait()
 		if more := memory.UsedBy(budget.DepartedClients) - cached; more > 0 {
 			t.Errorf("their sessions have not made way: %d bytes too many", more)
 		}
