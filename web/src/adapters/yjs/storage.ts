@@ -96,7 +96,6 @@ export class Storage {
   /** A member was lost, or messages were missed. */
   missed(): void {
     this.awaited.releaseAll();
-    this.refresh();
     this.schedule();
   }
 
