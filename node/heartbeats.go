@@ -50,7 +50,7 @@ func (h *heartbeats) run(ctx context.Context, period time.Duration) {
 func (h *heartbeats) current() []*socket {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.sockets = slices.DeleteFunc(h.sockets, func(s *socket) bool { return s.gone.Load() })
+	h.sockets = slices.DeleteFunc(h.sockets, (*socket).isGone)
 	return slices.Clone(h.sockets)
 }
 

@@ -390,5 +390,7 @@ func (s *socket) writeInline() {
 	}()
 }
 
+func (s *socket) isGone() bool { return s.gone.Load() }
+
 // inProcess reports whether the client runs in this process.
 func (s *socket) inProcess() bool { return memnet.IsPipe(s.tcp.LocalAddr().Network()) }
