@@ -158,6 +158,7 @@ describe("an object that wakes", { concurrency: true }, () => {
     const names = ["object-repeating", "object-forgetting", "object-counting"];
     const watch = (name) => me.request(address(name), { watch: name });
     const afterAMinute = async () => {
+      await rest(2000); // an object counts that minute from when it first finds itself idle
       await seen("skip=60000");
       await rest();
       for (const name of names) await me.topic(name).publish("price");
