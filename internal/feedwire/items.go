@@ -21,7 +21,7 @@ const (
 )
 
 // MaxItemOverhead is the most that a session's packet with one item has beside that item's head and body.
-const MaxItemOverhead = 80
+const MaxItemOverhead = 88
 
 var errMalformedPacket = errors.New("malformed feed packet")
 
@@ -94,4 +94,13 @@ func ReadSessionPacket(data []byte) (h SessionHeader, records []byte, ok bool) {
 	h.Index = position / 2
 	h.Prompt = position%2 == 1
 	return h, records, err == nil
+}
+
+// NextPosition returns the position in a topic's history that an item has unless a record gives it another. After an
+// item without a position, that is none.
+func NextPosition(previous uint64) uint64 {
+	if previous == 0 {
+		return 0
+	}
+	return previous + 1
 }

@@ -22,8 +22,9 @@ func (i *Item) Size() int { return len(i.head) + len(i.tag) + len(i.body) }
 
 // An ItemWriter puts items into the packets of one feed. A source embeds it.
 type ItemWriter struct {
-	last uint64
-	head []byte
+	last     uint64
+	position uint64 // that of the next item, unless a record says otherwise
+	head     []byte
 }
 
 // Welcome implements Source.
@@ -33,9 +34,19 @@ func (*ItemWriter) Welcome(number uint64, key []byte) []byte {
 
 // Write adds an item to a packet. follows is the number of the unsettled item before it in its group, or 0.
 func (w *ItemWriter) Write(p *Packet, item *Item, number, follows uint64) {
-	if number != w.last+1 || follows != 0 {
-		p.Records = append(p.Records, feedwire.Record(feedwire.Position, feedwire.Numbers(number, follows)))
+	w.WriteAt(p, item, number, follows, 0)
+}
+
+// WriteAt is Write for an item with a position in a topic's history, or with 0.
+func (w *ItemWriter) WriteAt(p *Packet, item *Item, number, follows, position uint64) {
+	if number != w.last+1 || follows != 0 || position != w.position {
+		numbers := feedwire.Numbers(number, follows)
+		if position != 0 {
+			numbers = append(numbers, feedwire.Numbers(position)...)
+		}
+		p.Records = append(p.Records, feedwire.Record(feedwire.Position, numbers))
 	}
+	w.position = feedwire.NextPosition(position)
 	w.last = number
 	if !bytes.Equal(item.head, w.head) {
 		p.Records = append(p.Records, item.head)
