@@ -2,18 +2,11 @@ package broker
 
 import (
 	"cmp"
-	"maps"
-	"slices"
-	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
-
-// trimInterval is how often absent subscribers make way for the growth of other memory.
-const trimInterval = time.Second
 
 // SetAbsent says whether the client of a private subscription or of a temporary queue is absent. Such a queue goes on
 // collecting, but as a cache: it causes no refusal, and is deleted when its memory is needed. SetAbsent reports false
@@ -72,7 +65,7 @@ func (a *absence) begin(emptyCost int) {
 		a.add(&d.charge, d.Message)
 	}
 	a.q.capacity.wake() // it no longer refuses publishers
-	a.q.resources.absentees.add(a.q, a.owner())
+	a.q.resources.absentees.add(a, a.owner())
 }
 
 // owner returns the subscriber's user, or else its client.
@@ -97,7 +90,7 @@ func (a *absence) end() {
 			d.charge.usage = q.billing.charge(q.billing.quotaKeyOf(d.Message), d.Message)
 		}
 	}
-	q.resources.absentees.remove(q)
+	q.resources.absentees.remove(a)
 }
 
 func (a *absence) deliveries() []*Delivery {
@@ -116,16 +109,8 @@ func (a *absence) adjust(r *journal.Request) {
 	}
 }
 
-// overflows reports whether the subscription must lose a message, because publishers are far ahead of trimming.
-func (a *absence) overflows() bool {
-	res := a.q.resources
-	excess := res.budget.Excess(budget.AbsentSubscribers)
-	if excess == 0 {
-		return false
-	}
-	average := res.absentees.hurry()
-	return int64(excess) > res.budget.Limit()/32 && a.size.Load() >= average
-}
+// overflows reports whether the subscription must lose a message.
+func (a *absence) overflows() bool { return a.q.resources.absentees.overflows(a.size.Load()) }
 
 // put adds a message that was sent to an absent client's temporary queue, or drops it if there is no room.
 func (a *absence) put(m *Message) {
@@ -195,89 +180,16 @@ func (a *absence) grow(bytes int) {
 	a.q.resources.absentees.size.Add(int64(bytes))
 }
 
-// absentees lists the subscriptions of absent subscribers, and deletes the largest while they take too much memory.
-type absentees struct {
-	budget *budget.Budget
-	size   atomic.Int64 // the sum of absence.size
+// cachedSize implements cached.
+func (a *absence) cachedSize() int64 { return a.size.Load() }
 
-	mu     sync.Mutex        // may be taken while a queue's lock is held
-	queues map[*queue]string // with their owners
-	timer  *time.Timer       // runs trim; nil while there are no queues
-}
-
-func (all *absentees) add(q *queue, owner string) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	if all.timer == nil {
-		all.queues = map[*queue]string{}
-		all.timer = time.AfterFunc(trimInterval, all.trim)
-	}
-	all.queues[q] = owner
-}
-
-func (all *absentees) remove(q *queue) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	delete(all.queues, q)
-}
-
-// hurry has trim run now, and returns the average size of the queues. The caller's queue must be one of them.
-func (all *absentees) hurry() (average int64) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	waited := all.timer.Stop()
-	if waited {
-		go all.trim()
-	}
-	return all.size.Load() / int64(len(all.queues))
-}
-
-func (all *absentees) trim() {
-	if excess := all.budget.Excess(budget.AbsentSubscribers); excess > 0 {
-		allowed := all.budget.UsedBy(budget.AbsentSubscribers) - int64(excess)
-		all.shrinkTo(allowed - allowed/16) // or the next message would need another search
-	}
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	if len(all.queues) > 0 {
-		all.timer.Reset(trimInterval)
-	} else {
-		all.timer = nil
-		all.queues = nil
-	}
-}
-
-// shrinkTo ranks each queue by its size together with that of its owner's smaller ones. So an owner with many small
-// queues does not displace the others.
-func (all *absentees) shrinkTo(bytes int64) {
-	all.mu.Lock()
-	owners := maps.Clone(all.queues)
-	all.mu.Unlock()
-	ranks := map[*queue]int64{}
-	for q := range owners {
-		ranks[q] = q.absence.size.Load()
-	}
-	byRank := func(a, b *queue) int { return cmp.Compare(ranks[a], ranks[b]) }
-	queues := slices.SortedFunc(maps.Keys(owners), byRank)
-	totals := map[string]int64{}
-	for _, q := range queues {
-		totals[owners[q]] += ranks[q]
-		ranks[q] = totals[owners[q]]
-	}
-	slices.SortFunc(queues, byRank)
-	for _, q := range slices.Backward(queues) {
-		if all.budget.UsedBy(budget.AbsentSubscribers) <= bytes {
-			return
-		}
-		if q.absence.active.Load() {
-			q.absence.evict()
-		}
-	}
-}
-
-// evict deletes the queue, and the address of a temporary one, so that its owner can create it again.
-func (a *absence) evict() {
+// evict implements cached. It deletes the queue, and the address of a temporary one, so that its owner can create it
+// again.
+func (a *absence) evict(int64) {
 	q := a.q
+	if !a.active.Load() {
+		return
+	}
 	if !q.destination.Temporary {
 		q.Delete()
 		return

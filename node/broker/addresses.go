@@ -89,6 +89,14 @@ func (t *addressTable) settingsByName(name string) *Settings {
 	return new(t.settings(name).withDefaults())
 }
 
+// settingsOfTopic is topicSettings for a topic that may not exist in this broker.
+func (t *addressTable) settingsOfTopic(topic address.Destination) *Settings {
+	if addr := t.find(topic); addr != nil {
+		return t.topicSettings(addr)
+	}
+	return t.settingsByName(topic.Name)
+}
+
 // lookup finds an address and marks it as used. The queue is nil for a topic.
 func (t *addressTable) lookup(d address.Destination) (*addressState, *queue, error) {
 	addr := t.find(d)

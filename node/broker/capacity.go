@@ -289,8 +289,14 @@ func (cp *capacity) maxima(s *Settings) allowance {
 	return maxima
 }
 
-// release frees the room, memory and journal entries of a message that has left the queue permanently.
+// release is free for a message that no consumer has accepted.
 func (cp *capacity) release(d *Delivery) {
+	cp.q.cursor.settle(d, false)
+	cp.free(d)
+}
+
+// free frees the room, memory and journal entries of a message that has left the queue permanently.
+func (cp *capacity) free(d *Delivery) {
 	if d.stored != nil {
 		d.stored.erase(cp.q.resources.journal, d.charge.share == nil)
 	}

@@ -97,6 +97,21 @@ func (s *sharedBody) hold() *sharedBody {
 	return s
 }
 
+// holdIfAlive is hold for a body that may have been released. s may be nil.
+func (s *sharedBody) holdIfAlive() bool {
+	for s != nil {
+		holders := s.holders.Load()
+		if holders == 0 {
+			return false
+		}
+		held := s.holders.CompareAndSwap(holders, holders+1)
+		if held {
+			return true
+		}
+	}
+	return false
+}
+
 func (s *sharedBody) release(res *resources) {
 	if s == nil {
 		return

@@ -126,6 +126,9 @@ func (letter *deadLetter) forward() error {
 	if matched := letter.delivery.Matched; len(matched) > 0 {
 		m.failure.filter = matched[0].Filter
 	}
+	if ts.forwardLetter != nil {
+		return ts.forwardLetter(&m)
+	}
 	// A movedLetter bypasses the memory budget, which is allowed in three cases. The move may free the original: no
 	// other queue shares its body, and the budget is not exceeded without it. The restored backlog may already exceed
 	// the budget, so that no message would fit. Or the node is durable, and can page messages out.

@@ -37,7 +37,8 @@
 //  1. diskSpace.mu serializes the removal of expired messages when the disk is full.
 //  2. Memory.multiQueue is held by any operation that locks more than one queue at a time.
 //  3. tables.mu, "the broker's lock", guards the tables of addresses, queues and bindings.
-//  4. queue.mu, "the queue's lock", guards one queue and its parts. retainedIndex.mu guards the retained messages.
+//  4. history.mu guards the history of a filter. A publish holds those of its filters while it reaches subscriptions.
+//  5. queue.mu, "the queue's lock", guards one queue and its parts. retainedIndex.mu guards the retained messages.
 //
 // The broker has no long-running goroutine. Most work runs on the caller's goroutine, and the broker's owner calls
 // [Memory.Sweep] and [Memory.AdvanceRates] periodically. Timers and short-lived goroutines handle delays, redelivery

@@ -20,6 +20,7 @@ type bindingIndex struct {
 type bindingSet struct {
 	members []*activeBinding
 	node    *trieNode[bindingSet] // nil for an exact filter
+	history *history              // may be nil; it keeps a set without members in the index
 }
 
 func (ix *bindingIndex) size() int { return ix.count }
@@ -27,26 +28,40 @@ func (ix *bindingIndex) size() int { return ix.count }
 // hasExact reports whether a subscription other than an observer's names this topic.
 func (ix *bindingIndex) hasExact(name string) bool {
 	set := ix.exact[name]
-	return set != nil && slices.ContainsFunc(set.members, func(b *activeBinding) bool { return !b.Observer })
+	subscribes := func(b *activeBinding) bool { return !b.Observer }
+	return set != nil && (set.history != nil || slices.ContainsFunc(set.members, subscribes))
 }
 
-func (ix *bindingIndex) add(binding *activeBinding, s address.Syntax) {
-	if binding.Pattern {
-		n := ix.patterns.insert(s.Split(binding.Filter))
+// open returns the set of a filter, and adds it if necessary.
+func (ix *bindingIndex) open(filter string, pattern bool, s address.Syntax) *bindingSet {
+	if pattern {
+		n := ix.patterns.insert(s.Split(filter))
 		if n.value == nil {
 			n.value = &bindingSet{node: n}
 		}
-		binding.set = n.value
-	} else {
-		binding.set = ix.exact[binding.Filter]
-		if binding.set == nil {
-			if ix.exact == nil {
-				ix.exact = map[string]*bindingSet{}
-			}
-			binding.set = &bindingSet{}
-			ix.exact[binding.Filter] = binding.set
-		}
+		return n.value
 	}
+	if ix.exact == nil {
+		ix.exact = map[string]*bindingSet{}
+	}
+	if ix.exact[filter] == nil {
+		ix.exact[filter] = &bindingSet{}
+	}
+	return ix.exact[filter]
+}
+
+func (ix *bindingIndex) closeIfUnused(set *bindingSet, filter string) {
+	switch {
+	case len(set.members) > 0 || set.history != nil:
+	case set.node != nil:
+		ix.patterns.remove(set.node)
+	default:
+		delete(ix.exact, filter)
+	}
+}
+
+func (ix *bindingIndex) add(binding *activeBinding, s address.Syntax) {
+	binding.set = ix.open(binding.Filter, binding.Pattern, s)
 	ix.serial++
 	binding.serial = ix.serial
 	binding.position = len(binding.set.members)
@@ -64,13 +79,7 @@ func (ix *bindingIndex) remove(binding *activeBinding) {
 	set.members = set.members[:last]
 	binding.set = nil
 	ix.count--
-	switch {
-	case last > 0:
-	case binding.Pattern:
-		ix.patterns.remove(set.node)
-	default:
-		delete(ix.exact, binding.Filter)
-	}
+	ix.closeIfUnused(set, binding.Filter)
 }
 
 // match appends the sets whose filter matches a topic. Patterns never match a temporary topic, whose name is secret.

@@ -77,6 +77,9 @@ func (q *queue) countDrop(why drops.Reason, m *Message) {
 	if q.resources.journal.Err() != nil {
 		return // the journal has stopped, so the message is still stored
 	}
+	if why == drops.Deleted && q.cursor.isLeaving() {
+		return // the history still has it
+	}
 	if why == drops.QueueFull || why == drops.MemoryLimit || why == drops.StorageLimit || why == drops.Undeliverable {
 		q.resources.dropped.Add(1)
 	}

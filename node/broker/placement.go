@@ -111,6 +111,7 @@ func (p *placement) admit(r journal.Request) error {
 		return err
 	}
 	d := &Delivery{Message: m, Matched: p.matched, Again: m.Repeated, Giver: q, charge: p.charge(r.QuotaKey)}
+	q.cursor.admit(d)
 	q.capacity.recent().in++
 	if p.stored() {
 		recordMessage(ticket, d)

@@ -88,7 +88,7 @@ func (needs *publishRequest) addPublish(
 	stored := m.Retain && len(m.Body) > 0 && addr.entry != nil
 	for i := range match.targets {
 		t := &match.targets[i]
-		if t.queue.absence.active.Load() {
+		if t.queue.absence.active.Load() || t.queue.cursor.isBehind() {
 			continue
 		}
 		if t.queue.entry != nil && !mayBeLost(m, t.matched) {

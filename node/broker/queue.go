@@ -27,6 +27,7 @@ type queue struct {
 	shared      bool // see SubscribeOptions; guarded by the broker's lock
 	bindings    queueBindings
 	losses      Losses
+	cursor      *Cursor // nil unless its deliveries have positions; set before it has a binding
 
 	mu         sync.Mutex
 	deleted    bool

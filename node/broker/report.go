@@ -89,6 +89,9 @@ func (ts *tables) reportTopic(addr *addressState) Report {
 	match := ts.matchTopic(addr, nil)
 	defer match.free()
 	r := Report{State: State{At: addr.Destination, Consumers: len(match.targets)}}
+	for _, h := range match.histories {
+		r.Consumers += int(h.remote.Load())
+	}
 	if m := ts.retained.of(addr); m != nil {
 		r.Bytes = m.size()
 		r.MemoryBytes = m.size()

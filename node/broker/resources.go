@@ -20,6 +20,8 @@ type resources struct {
 	rates     rateClock
 	notice    atomic.Pointer[func(*Message) *Message] // see SetNotice
 
+	forwardLetter func(*Message) error // see ForwardDeadLetters
+
 	journal *journal.Journal // nil unless the broker is durable
 	reader  pageReader
 	window  int          // overrides pager.fullWindow, for tests

@@ -43,6 +43,8 @@ func (ts *tables) send(to address.Destination, m *Message, how sendKind) error {
 	body := newSharedBody()
 	defer match.free()
 	defer body.release(ts.resources)
+	match.lockHistories()
+	defer match.unlockHistories()
 	if addr.rejects(m, match) {
 		err = ErrNoAddress
 	} else {

@@ -17,6 +17,9 @@ type topicMatch struct {
 	settings *Settings // the topic's settings; nil if the broker was never configured
 	filtered bool      // a subscriber's selector rejected the message
 	flushers []Flusher // of the consumers that have got the message
+	mirrored bool      // the queue owner has accepted the message already
+
+	histories []*history // of the filters that matched
 
 	sets        []*bindingSet // scratch space: the binding sets whose filter matched
 	overlapping []*activeBinding
@@ -40,22 +43,29 @@ func (ts *tables) matchTopic(addr *addressState, m *Message) *topicMatch {
 	match.settings = ts.addresses.topicSettings(addr)
 	match.sets = ts.index.match(match.sets, addr.Destination, ts.syntax)
 	for _, set := range match.sets {
-		for _, binding := range set.members {
-			switch {
-			case !binding.permits(&addr.Destination, ts.syntax):
-				binding.queue.losses.denied(binding.Guard, &addr.Destination, ts.syntax)
-			case m != nil && binding.NoLocal != "" && binding.NoLocal == m.Origin:
-			case m != nil && !binding.Selector.Matches(m):
-				match.filtered = match.filtered || !binding.monitors()
-			case len(match.sets) > 1 && binding.queue.bindings.count() > 1:
-				match.overlapping = append(match.overlapping, binding)
-			default:
-				match.targets = append(match.targets, target{activeBinding: binding, matched: binding.alone[:]})
-			}
-		}
+		match.addTargets(set, &addr.Destination, m, ts.syntax)
 	}
 	match.mergeOverlapping()
 	return match
+}
+
+func (match *topicMatch) addTargets(set *bindingSet, topic *address.Destination, m *Message, syntax address.Syntax) {
+	if set.history != nil && !topic.Temporary {
+		match.histories = append(match.histories, set.history)
+	}
+	for _, binding := range set.members {
+		switch {
+		case !binding.permits(topic, syntax):
+			binding.queue.losses.denied(binding.Guard, topic, syntax)
+		case m != nil && binding.NoLocal != "" && binding.NoLocal == m.Origin:
+		case m != nil && !binding.Selector.Matches(m):
+			match.filtered = match.filtered || !binding.monitors()
+		case len(match.sets) > 1 && binding.queue.bindings.count() > 1:
+			match.overlapping = append(match.overlapping, binding)
+		default:
+			match.targets = append(match.targets, target{activeBinding: binding, matched: binding.alone[:]})
+		}
+	}
 }
 
 // mergeOverlapping adds one target for each queue that may have matched more than once.
@@ -77,13 +87,20 @@ func (match *topicMatch) free() {
 	clear(match.targets)
 	clear(match.sets)
 	clear(match.overlapping)
-	*match = topicMatch{targets: match.targets[:0], sets: match.sets[:0], overlapping: match.overlapping[:0]}
+	clear(match.histories)
+	*match = topicMatch{
+		targets: match.targets[:0], sets: match.sets[:0], overlapping: match.overlapping[:0],
+		histories: match.histories[:0],
+	}
 	matchPool.Put(match)
 }
 
 // keeps reports whether any subscription would keep a QoS 1 message. One that only monitors does not count, because it
 // must not decide whether a bare name is a queue or a topic.
 func (match *topicMatch) keeps() bool {
+	if slices.ContainsFunc(match.histories, (*history).keeps) {
+		return true
+	}
 	return slices.ContainsFunc(match.targets, func(t target) bool {
 		if len(t.matched) == 1 && t.monitors() {
 			return false
@@ -99,15 +116,19 @@ func (b *Binding) monitors() bool { return b.Observer || b.Pattern && len(b.Filt
 
 // fanOut offers a message to every target. A full subscription that is not guaranteed loses the message
 // without affecting the others. If no subscription takes the message and the memory budget was a cause, fanOut returns
-// that error so that the publisher is refused.
+// that error so that the publisher is refused. The histories must be locked.
 func (match *topicMatch) fanOut(res *resources, m *Message, body *sharedBody, how sendKind) error {
 	var refusal error
 	var short []*queue
 	kept := m.Retain || isEvent(m, res.syntax) // a subscription that misses an event gets a notice instead
+	kept = kept || match.mirrored
 	defer match.flush()
 	var absent []*target
 	for i := range match.targets {
 		t := &match.targets[i]
+		if t.queue.cursor.isBehind() {
+			continue
+		}
 		if t.queue.absence.active.Load() { // it has no say in whether the publisher is refused
 			absent = append(absent, t)
 			continue
@@ -132,6 +153,9 @@ func (match *topicMatch) fanOut(res *resources, m *Message, body *sharedBody, ho
 		if err := t.offer(m, match, body, how); err != nil {
 			t.queue.countDrop(dropReason(err), m)
 		}
+	}
+	for _, h := range match.histories {
+		h.add(m, match.settings)
 	}
 	if len(match.sets) == 0 && !m.Retain {
 		res.drops.Add(drops.NoSubscribers, m.To.Name, 1)

@@ -57,7 +57,8 @@ func (u *unacked) settle(d *Delivery, how Outcome) *deadLetter {
 
 // accept removes a message that is in none of the queue's lists.
 func (u *unacked) accept(d *Delivery) {
-	u.q.capacity.release(d)
+	u.q.cursor.settle(d, true)
+	u.q.capacity.free(d)
 	u.q.resources.acknowledged.Add(1)
 }
 
@@ -116,7 +117,7 @@ func (u *unacked) renew(d *Delivery) *Delivery {
 	next := &Delivery{
 		Message: d.Message, Matched: d.Matched, Attempt: d.Attempt, Again: d.Again || d.seen.Load(), Giver: u.q,
 		number: d.number, since: d.since, charge: d.charge, decliners: d.decliners, stored: d.stored,
-		suspicion: d.suspicion,
+		suspicion: d.suspicion, position: d.position,
 	}
 	d.charge = charge{}
 	return next
