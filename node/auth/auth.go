@@ -39,6 +39,7 @@ type Authenticator struct {
 	pending  pendingTable
 	presence Presence
 	logouts  Logouts
+	past     pastRules
 	hashing  chan struct{} // semaphore that limits the cores used by bcrypt
 	changes  chan struct{}
 
@@ -357,6 +358,7 @@ func (a *Authenticator) Apply(rules *Rules) {
 		}
 	}
 	rules.noteRemovals(a.rules.Load())
+	a.past.add(a.rules.Load())
 	rules.logouts = &a.logouts
 	a.rules.Store(rules)
 	a.review()

@@ -33,21 +33,24 @@ func (l *Login) Claims() []byte {
 
 // UserOfClaims is Login.Reevaluate for the stored result of Login.Claims. It does not check their expiry.
 func (a *Authenticator) UserOfClaims(claims []byte) (*destinations.User, error) {
-	rules := a.rules.Load()
+	return a.rules.Load().userOfClaims(claims)
+}
+
+func (r *Rules) userOfClaims(claims []byte) (*destinations.User, error) {
 	t := &verifiedToken{}
 	g := &grant{}
-	if rules.verifier == nil {
+	if r.verifier == nil {
 		return nil, ErrRevoked
 	}
 	if json.Unmarshal(claims, &t.claims) != nil {
 		return nil, errMalformed
 	}
 	_ = t.read("iat", &t.issued) // as in verify
-	names := rules.verifier.config.Claims
+	names := r.verifier.config.Claims
 	if err := cmp.Or(t.readUser(names.User), t.readRights(names.Rights), t.readNames(names.Names)); err != nil {
 		return nil, invalidToken(err.Error())
 	}
-	if err := rules.applyClaims(g, t); err != nil {
+	if err := r.applyClaims(g, t); err != nil {
 		return nil, err
 	}
 	return g.user, nil

@@ -419,3 +419,12 @@ func (rules *rules) mayCreate(name string) (addresses, queues, both bool) {
 	}
 	return a == nil || *a, q == nil || *q, bothTypes != "refuse"
 }
+
+// RefusesWhenFull reports whether a full subscription may refuse the publishers of a topic that a filter matches.
+func RefusesWhenFull(r *Resolver, filter string) bool {
+	rules := r.rules.Load()
+	return slices.ContainsFunc(rules.settings, func(s *setting) bool {
+		refuses := fullPolicies[strings.ToLower(s.WhenFull)] == broker.RefuseWhenFull
+		return refuses && broker.Overlaps(rules.syntax, s.Match, filter)
+	})
+}
