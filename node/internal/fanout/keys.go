@@ -110,3 +110,11 @@ func (k *keyring) open(from *mesh.Peer, sealed []byte) []byte {
 	data, _ := keys.in.Open(nil, sealed[:nonceSize], sealed[nonceSize:], nil)
 	return data
 }
+
+// Seal encrypts other data for a node as it does a bundle. It returns nil if that node has no key.
+func (h *Hub) Seal(to *mesh.Peer, data []byte) []byte { return h.forwarder.keys.seal(to, data) }
+
+// Unseal undoes another node's Seal. It returns nil on a failure.
+func (h *Hub) Unseal(from *mesh.Peer, sealed []byte) []byte {
+	return h.forwarder.keys.open(from, sealed)
+}

@@ -51,6 +51,9 @@ const (
 	Excuses
 	ObjectCall
 	ObjectReply
+	TopicNodes
+	TopicRequests
+	TopicStream
 )
 
 const (

@@ -45,6 +45,12 @@ func (p *Peer) Synced() bool { return p.synced.Load() }
 // Gone reports whether the stream has ended.
 func (p *Peer) Gone() bool { return p.ctx.Err() != nil }
 
+// Done is closed when the stream ends.
+func (p *Peer) Done() <-chan struct{} { return p.ctx.Done() }
+
+// SendAlways is Send however much is queued already. The caller must bound what it sends.
+func (p *Peer) SendAlways(kind Kind, parts ...[]byte) { p.out.add(kind, true, parts...) }
+
 // Send queues a copy of the parts as one record. It reports false if the peer is gone or too much is queued.
 func (p *Peer) Send(kind Kind, parts ...[]byte) bool {
 	return !p.Gone() && p.out.add(kind, false, parts...)

@@ -1,0 +1,78 @@
+package topics
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/hyroute/hyroute/node/broker"
+	"github.com/hyroute/hyroute/node/internal/storage/journal"
+)
+
+// A call goes from a link to its outlet, as JSON. One of the fields after ID is set.
+type call struct {
+	Link uint64 `json:"link"`         // counts the links of the sending node
+	ID   uint64 `json:"id,omitempty"` // of a call that gets a reply
+
+	Open    *Request `json:"open,omitempty"`
+	Fetch   *fetch   `json:"fetch,omitempty"`
+	Letter  []byte   `json:"letter,omitempty"` // a dead letter
+	Need    *need    `json:"need,omitempty"`
+	Leave   *leave   `json:"leave,omitempty"`
+	Void    uint64   `json:"void,omitempty"`    // the serial of a ticket
+	Applied int      `json:"applied,omitempty"` // bytes of batches
+}
+
+// A need says that the node's subscribers need the messages after a position.
+type need struct {
+	History uint64 `json:"history"`
+	After   uint64 `json:"after"`
+}
+
+// A fetch asks for older messages.
+type fetch struct {
+	need
+	Through uint64 `json:"through"`
+}
+
+// A leave ends one subscription.
+type leave struct {
+	need
+	Serial uint64        `json:"serial"`         // of its tickets
+	Keep   time.Duration `json:"keep,omitempty"` // how much longer its subscriber may return
+}
+
+// A reply answers a call, as JSON. Messages follow it in the same record.
+type reply struct {
+	Opening *opening `json:"opening,omitempty"` // nil if the queue owner's service must decide
+	Full    bool     `json:"full,omitempty"`    // the dead-letter queue has no room
+	Failed  bool     `json:"failed,omitempty"`  // the dead letter was refused for good
+}
+
+// The kinds of records in an outlet's batches. A batch begins with the link's number and the owner's time.
+const (
+	joinedRecord  = iota // history, position, pattern, filter: all its later messages follow
+	messageRecord        // history, message
+	againRecord          // history: the previous message matches this filter too
+	replyRecord          // ID, reply, count, messages
+	endedRecord          // the outlet is gone
+)
+
+func appendMessage(e journal.Encoder, m *broker.Message) journal.Encoder {
+	return e.Flags(m.Repeated).Bytes(broker.Encoded{Message: m}.AppendTo(nil))
+}
+
+// readMessage moves the message's times to this node's clock, which is ahead of the sender's by offset.
+func readMessage(d *journal.Decoder, offset time.Duration) *broker.Message {
+	m := &broker.Message{}
+	d.Flags(&m.Repeated)
+	fields := journal.NewDecoder(bytes.Clone(d.Bytes())) // the body must not keep its batch in memory
+	broker.Encoded{Message: m}.Decode(fields)
+	d.Require(fields.Err() == nil)
+	if !m.Expires.IsZero() {
+		m.Expires = time.Now().Add(time.Until(m.Expires) + offset)
+	}
+	if m.DeliverAt != 0 {
+		m.DeliverAt += offset.Milliseconds()
+	}
+	return m
+}
