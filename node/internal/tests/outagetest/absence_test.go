@@ -119,16 +119,16 @@ func TestVanishedClientsKeepNoNewOnesOut(t *testing.T) {
 		first := fill(t, node, router)
 		router.PointAt(unreachable)
 		router.Cut()
-		time.Sleep(time.Second)
-		synctest.Wait() // the node reviews its memory at this very moment
+		time.Sleep(12 * time.Second)
 		memory := node.Services().Budget
-		cached := memory.UsedBy(budget.DepartedClients) // by the node's own runtime, which fills the cache's share
-		time.Sleep(11 * time.Second)
-		synctest.Wait()
-		if more := memory.UsedBy(budget.DepartedClients) - cached; more > 0 {
-			t.Errorf("their sessions have not made way: %d bytes too many", more)
-		}
+		cached := memory.UsedBy(budget.DepartedClients)
 		second := fill(t, node, node.StartRouter())
+		time.Sleep(time.Minute) // a session stays while its last packet waits for the client
+		synctest.Wait()
+		left := memory.UsedBy(budget.DepartedClients)
+		if left > cached/10 {
+			t.Errorf("their sessions have not made way: %d of %d bytes are left", left, cached)
+		}
 		t.Logf("admitted %d, and then %d", first, second)
 		if second < first*87/100 {
 			t.Error("the vanished clients still take the place of new ones")
