@@ -53,6 +53,7 @@ func (sc *sessionControl) handshake() {
 		body = append(body, `,"marks":true,"recheck":true`...)
 		body = message.AppendString(append(body, `,"run":`...), c.node.runID)
 		body = appendServiceEntry(c.node, body)
+		body = appendTopicService(c.node, body)
 	}
 	if c.node.clustered() && !c.socket.inProcess() { // an in-process client cannot move to another node
 		body = strconv.AppendInt(append(body, `,"silence":`...), c.node.silence().Milliseconds(), 10)

@@ -29,3 +29,17 @@ func appendServiceEntry(n *Node, body []byte) []byte {
 	body = message.AppendString(append(body, `},"prekey":`...), prekey)
 	return append(body, "}}"...)
 }
+
+// appendTopicService appends the handshake's members that name this node's service for plain subscriptions.
+func appendTopicService(n *Node, body []byte) []byte {
+	service := n.config.TopicService
+	if service.IsZero() {
+		return body
+	}
+	prekey, connected := n.Prekey(service.Entity())
+	if !connected {
+		return body
+	}
+	body = message.AppendString(append(body, `,"topics":`...), service.String())
+	return message.AppendString(append(body, `,"topicsPrekey":`...), prekey)
+}

@@ -136,16 +136,22 @@ func (s *Service) deleteTemporaries(c *client, chosen func(temporary) bool) {
 // queues. After a grace period, its plain subscriptions and temporary queues are parked, and all else ends.
 func (s *Service) Present(runtime string, is bool) {
 	url, err := address.Parse(runtime)
-	if err != nil {
+	if err != nil || s.ignores(url) {
 		return
 	}
 	s.schedule(url, func() {
+		is := is && !(s.isMirror() && s.runtime.Absent(url)) // a client at another node has left a mirror
 		if c := s.client(url); c != nil && is {
 			s.returned(c)
 		} else if c != nil {
 			s.markAbsent(c)
 		}
 	})
+}
+
+// ignores spares each mirror a task for each client of the other nodes. A new client's presence is checked anyway.
+func (s *Service) ignores(runtime address.Address) bool {
+	return s.isMirror() && s.client(runtime) == nil
 }
 
 // returned resumes a client that has connected again, unless it is now another user.
@@ -170,6 +176,9 @@ func (s *Service) applyLogin(c *client, login *auth.Login) {
 // Restarted tells the service that a runtime has connected as a new run does. What the earlier run holds ends with the
 // grace period, which its leases may last for, unless a request shows that it is the same run. It does not block.
 func (s *Service) Restarted(runtime address.Address) {
+	if s.ignores(runtime) {
+		return
+	}
 	s.schedule(runtime, func() {
 		if c := s.client(runtime); c != nil {
 			c.replaced = true
@@ -216,6 +225,9 @@ func (s *Service) checkPresence(c *client) {
 
 // evict is leave for a client that has not asked for it.
 func (s *Service) evict(c *client) {
+	for _, cons := range c.consumers {
+		cons.reading.withdraw()
+	}
 	s.leave(c)
 	c.recheck.request()
 }
@@ -274,6 +286,8 @@ func (s *Service) review(c *client) {
 			cons.followScope()
 			if cons.guard.Check() != nil {
 				c.revoke(cons)
+			} else if cons.reading.belongsElsewhere() {
+				cons.lost()
 			}
 		}
 		s.leaveIfEmpty(c)
@@ -290,7 +304,12 @@ func (s *Service) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for url, c := range s.clients {
-		s.schedule(url, func() { s.leave(c) })
+		s.schedule(url, func() {
+			for _, cons := range c.consumers {
+				cons.reading.leave(time.Now())
+			}
+			s.leave(c)
+		})
 	}
 }
 

@@ -4,12 +4,16 @@ import (
 	"cmp"
 	"errors"
 	"strconv"
+	"time"
 
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/topics"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
+
+var errStartAgain = errors.New("the link to the queue owner has ended")
 
 // consume starts a consumer, or renews its lease: clients repeat the request if the node may have forgotten them.
 func (r *request) consume() (answer message.DestinationAnswer, err error) {
@@ -22,14 +26,19 @@ func (r *request) consume() (answer message.DestinationAnswer, err error) {
 	from, err := r.resolve(r.At, destinations.Consume)
 	switch {
 	case err != nil && cons != nil:
+		cons.followScope()
 		c.revoke(cons) // a client that only checked its lease does not repeat a refused request
 	case err != nil, cons == nil:
 	case cons.at != from.Destination.String():
 		err = errors.New("this consumer address is already in use for " + cons.at)
+	case cons.reading != nil && (cons.reading.moves != r.Moves || cons.reading.subscription.Lost()):
+		cons.reading.leave(time.Now())
+		c.drop(cons)
+		cons = nil
 	default:
 		cons, err = r.renew(cons, from)
 	}
-	if err == nil && cons == nil {
+	for err == nil && cons == nil || err == errStartAgain {
 		cons, err = r.startConsumer(c, from, to)
 	}
 	if err != nil {
@@ -45,6 +54,9 @@ func (r *request) consume() (answer message.DestinationAnswer, err error) {
 	}
 	if cons.passive || r.Pull != nil {
 		answer.Revision = cons.losses.revision()
+	}
+	if cons.reading != nil {
+		cons.reading.first.AddTo(&answer)
 	}
 	answer.Missed = cons.losses.missed(answer.Revision, r.Confirms)
 	return answer, nil
@@ -92,6 +104,10 @@ func (r *request) startConsumer(
 	if err != nil {
 		return nil, err
 	}
+	positioned := takesPositions(r, from, guard.Scope())
+	if !positioned && r.service.isMirror() {
+		return nil, topics.ErrElsewhere
+	}
 	lane, inLane := c.lanes.next()
 	cons = &consumer{
 		service: r.service, client: c, to: r.To, lane: lane, at: from.Destination.String(), epoch: newEpoch(),
@@ -107,7 +123,13 @@ func (r *request) startConsumer(
 	if cons.release, err = r.login.Subscribe(c.subscriptions()); err != nil {
 		return nil, err
 	}
-	if err = cons.open(from, r.Durable, binding); err == nil {
+	if positioned {
+		err = openReading(r, cons, from)
+	}
+	if err == nil {
+		err = cons.open(from, r.Durable, binding)
+	}
+	if err == nil {
 		priority, _ := strconv.Atoi(from.Parameter("consumer-priority")) // already validated; empty means 0
 		options := broker.ConsumerOptions{
 			Priority: cmp.Or(r.Priority, priority), Origin: r.runtime.String(), Guard: guard,
@@ -119,9 +141,11 @@ func (r *request) startConsumer(
 		r.chooseSender(cons, from, &options)
 		cons.source, err = cons.queue.Consume(cons.sender(), options)
 	}
+	if err == nil && positioned && cons.reading.subscription.Lost() { // it ended before it could end this consumer
+		err = errStartAgain
+	}
 	if err != nil {
-		cons.release()
-		return nil, err
+		return nil, abandon(cons, err)
 	}
 	if from.Temporary && from.Effect == destinations.Made {
 		cons.losses.noteRecreated()
@@ -132,7 +156,15 @@ func (r *request) startConsumer(
 	if r.Pull != nil {
 		cons.session.pull.silence = r.service.afterSilence(r.runtime, pullTimeout, func() { cons.Ended(nil) })
 	}
-	cons.addRetained(from, binding) // after Consume: a queue without a consumer keeps no QoS 0 message
+	if positioned {
+		cons.reading.start(r.Revision)
+	}
+	if !positioned || !cons.reading.subscription.Resumed {
+		cons.addRetained(from, binding) // after Consume: a queue without a consumer keeps no QoS 0 message
+	}
+	if positioned {
+		cons.reading.greet()
+	}
 	c.lanes.take(r.service.Budget)
 	c.consumers[r.To] = cons
 	if cons.hasJobs() {
@@ -143,6 +175,24 @@ func (r *request) startConsumer(
 		cons.feed.start(r.Socket) // after the grant, so that the first packet has retained messages
 	}
 	return cons, nil
+}
+
+// abandon frees what a consumer has taken before it failed to start. It returns errStartAgain instead of the cause if
+// the link to the queue owner has ended meanwhile.
+func abandon(cons *consumer, cause error) error {
+	cons.release()
+	r := cons.reading
+	if r == nil {
+		return cause
+	}
+	if cons.queue != nil {
+		cons.queue.Delete()
+	}
+	r.end()
+	if r.subscription.Lost() {
+		return errStartAgain
+	}
+	return cause
 }
 
 // bindingOf returns what a request's subscription collects.
@@ -178,7 +228,7 @@ func (r *request) chooseSender(cons *consumer, from destinations.Resolution, opt
 	options.RetriesAlone = cons.recalls
 	receipts := r.Receipts && r.service.runtime.Tracks() && cons.recalls && private
 	feeds := r.service.feedsOf(cons.at)
-	if receipts && r.Socket != "" && feeds != nil && feeds.feeder.Reaches(r.runtime) {
+	if cons.reading != nil || receipts && r.Socket != "" && feeds != nil && feeds.feeder.Reaches(r.runtime) {
 		cons.feed = newFeedSender(cons, feeds)
 		options.Flusher = feeds
 		return
@@ -217,6 +267,9 @@ func (cons *consumer) open(from destinations.Resolution, durable string, binding
 	}
 	if cons.queue, err = s.Broker.Subscription(id, s.Resolver.Settings(from.Name)); err != nil {
 		return err
+	}
+	if cons.reading != nil {
+		return cons.reading.collect(binding)
 	}
 	return cons.queue.Collect(binding)
 }

@@ -3,6 +3,7 @@ package native
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
@@ -34,6 +35,7 @@ type consumer struct {
 	lease   lease
 	release func() // frees its slot in the subscription limits
 	parked  *parking
+	reading *reading // nil unless its deliveries have positions
 	transit transit
 
 	// An observer's subscription is always a cache, like a parked one, so that it holds up nobody.
@@ -88,6 +90,7 @@ func (cons *consumer) end() {
 		cons.parked.expiry.Stop()
 	}
 	defer cons.release()
+	defer cons.reading.end()
 	if !cons.hasJobs() {
 		cons.source.Suspend()
 		cons.sender().stop()
@@ -106,7 +109,10 @@ func (cons *consumer) Ended(error) { cons.service.schedule(cons.client.runtime, 
 
 // lost closes a consumer that has ended or cannot be reached. The client's next renewal starts a new one.
 func (cons *consumer) lost() {
-	if !cons.closing.Load() {
+	if !cons.closing.Load() && cons.client.consumers[cons.to] == cons {
+		if cons.parked == nil {
+			cons.reading.leave(time.Now())
+		}
 		cons.client.revoke(cons)
 		cons.service.leaveIfEmpty(cons.client)
 	}
@@ -158,4 +164,5 @@ func (cons *consumer) followScope() {
 	if !cons.shared {
 		broker.FollowScope(cons.queue)
 	}
+	cons.reading.follow()
 }

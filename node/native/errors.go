@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/hyroute/hyroute/internal/positions"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
+	"github.com/hyroute/hyroute/node/internal/topics"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -32,6 +34,8 @@ func classify(err error) (code uint64, kind, reason string) {
 		return 401, "NOT_AUTHORIZED(login)", "login-required"
 	case errors.Is(err, broker.ErrNoAddress), errors.Is(err, broker.ErrNoOrigin):
 		return 404, address.DestinationMissing, "not-found"
+	case errors.Is(err, topics.ErrElsewhere):
+		return 421, "RESOURCE", positions.Elsewhere
 	case errors.Is(err, errStaleEpoch):
 		return 409, "RESOURCE", "stale-epoch"
 	case errors.Is(err, broker.ErrSelector):

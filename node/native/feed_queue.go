@@ -3,6 +3,7 @@ package native
 import (
 	"slices"
 
+	"github.com/hyroute/hyroute/internal/positions"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/internal/feed"
 )
@@ -13,15 +14,20 @@ type feedDelivery struct {
 	item    *feed.Item
 	number  uint64 // 0 until it is first sent
 	follows uint64
+	place   *positions.Place // set if the item is that and no message
 }
+
+// noMessage stands for the message of a place.
+var noMessage = &broker.Message{}
 
 // A feedQueue holds a feed's unsettled deliveries, in order. Those that have been sent come first.
 type feedQueue struct {
 	all         []feedDelivery
 	sent        int
 	unsentBytes int
-	last        uint64   // the highest number so far
-	load        workload // of those with a number
+	last        uint64             // the highest number so far
+	load        workload           // of those with a number
+	reached     []*positions.Place // the places that takeThrough has passed
 }
 
 func (q *feedQueue) unsent() []feedDelivery { return q.all[q.sent:] }
@@ -29,6 +35,11 @@ func (q *feedQueue) unsent() []feedDelivery { return q.all[q.sent:] }
 func (q *feedQueue) push(d *broker.Delivery, item *feed.Item) {
 	q.all = append(q.all, feedDelivery{Delivery: d, item: item})
 	q.unsentBytes += item.Size()
+}
+
+func (q *feedQueue) pushPlace(p *positions.Place, item *feed.Item) {
+	q.push(&broker.Delivery{Message: noMessage}, item)
+	q.all[len(q.all)-1].place = p
 }
 
 // next marks the first unsent delivery as sent, and returns it.
@@ -67,9 +78,13 @@ func (q *feedQueue) countThrough(number uint64) int {
 // takeThrough removes the deliveries up to a number.
 func (q *feedQueue) takeThrough(number uint64) []*broker.Delivery {
 	count := q.countThrough(number)
-	taken := make([]*broker.Delivery, count)
+	taken := make([]*broker.Delivery, 0, count)
 	for i := range count {
-		taken[i] = q.all[i].Delivery
+		if place := q.all[i].place; place != nil {
+			q.reached = append(q.reached, place)
+		} else {
+			taken = append(taken, q.all[i].Delivery)
+		}
 		q.uncount(&q.all[i], i < q.sent)
 	}
 	q.sent = max(q.sent-count, 0)

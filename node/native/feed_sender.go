@@ -4,7 +4,9 @@ import (
 	"math"
 
 	"github.com/hyroute/hyroute/internal/feedwire"
+	"github.com/hyroute/hyroute/internal/positions"
 	"github.com/hyroute/hyroute/node/broker"
+	"github.com/hyroute/hyroute/node/internal/feed"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -22,6 +24,7 @@ type feedSender struct {
 	pending    feedQueue
 	arrived    uint64 // the client has the deliveries up to this number
 	handled    uint64 // and has handled those up to this one
+	places     int    // how many of those are places, or were until the last grant
 	credit     int    // granted to the broker and not yet used
 	awaited    bool   // an unsent delivery should be settled soon
 	granting   bool   // the sender is in topicFeeds.granting
@@ -83,12 +86,24 @@ func (s *feedSender) Deliver(d *broker.Delivery) {
 	s.all.unflushed = append(s.all.unflushed, s)
 }
 
+// addPlace puts a place into the feed, behind the deliveries so far.
+func (s *feedSender) addPlace(p *positions.Place, item *feed.Item) {
+	s.all.mu.Lock()
+	defer s.all.mu.Unlock()
+	if !s.stopped {
+		s.pending.pushPlace(p, item)
+		s.places++
+		s.schedule()
+	}
+}
+
 // room returns how much more credit the broker may get. The lock is held.
 func (s *feedSender) room() int {
 	if s.paused || s.stopped {
 		return 0
 	}
-	return max(min(s.window-len(s.pending.all), maxUnsent-len(s.pending.unsent()))-s.credit, 0)
+	deliveries := len(s.pending.all) - s.places
+	return max(min(s.window-deliveries, maxUnsent-len(s.pending.unsent()))-s.credit, 0)
 }
 
 // grantLater has grant called after this round. The lock is held.
@@ -106,6 +121,9 @@ func (s *feedSender) grant() {
 	s.all.mu.Lock()
 	s.granting = false
 	handled := s.takeHandled(s.handled)
+	reached := s.pending.reached
+	s.pending.reached = nil
+	s.places -= len(reached)
 	more := s.room()
 	s.credit += more
 	s.schedule()
@@ -115,6 +133,7 @@ func (s *feedSender) grant() {
 		s.source.Grant(more)
 	}
 	s.losses.noteProgress()
+	s.reading.noteProgress(reached, len(handled) > 0)
 }
 
 // advance records that the client has handled the deliveries up to a number. The lock is held.

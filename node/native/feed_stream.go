@@ -3,6 +3,7 @@ package native
 import (
 	"slices"
 
+	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/internal/feed"
 	"github.com/hyroute/hyroute/node/internal/services"
 )
@@ -81,7 +82,7 @@ func (x *feedStream) Fill(p *feed.Packet, limit feed.Limit) bool {
 	var last uint64
 	for range count {
 		d := s.pending.next()
-		x.Write(p, d.item, d.number, d.follows)
+		x.WriteAt(p, d.item, d.number, d.follows, broker.PositionOf(d.Delivery))
 		last = d.number
 	}
 	p.Content = last

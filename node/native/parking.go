@@ -1,18 +1,15 @@
 package native
 
 import (
-	"cmp"
 	"strings"
 	"time"
 
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/internal/lag"
+	"github.com/hyroute/hyroute/node/internal/topics"
 	"github.com/hyroute/hyroute/runtime/address"
 )
-
-// defaultSubscriptionExpiry covers two minutes offline, and the client's pause before its next dial.
-const defaultSubscriptionExpiry = 150 * time.Second
 
 // A parking is the state of a plain subscription, or of a temporary queue's consumer, that waits for its client beyond
 // the grace period. Its queue collects messages, but counts against no limit that could refuse anyone (see
@@ -21,15 +18,17 @@ type parking struct {
 	expiry *lag.Timer
 }
 
-// depart parks the plain subscriptions and temporary queues of a client that has been away since the given time, and
-// ends all else.
+// depart parks the temporary queues of a client that has been away since the given time, and the plain subscriptions
+// that it cannot resume from a history. It ends all else.
 func (s *Service) depart(c *client, since time.Time) {
 	if c.departed {
 		return
 	}
 	c.departed = true
 	for _, cons := range c.consumers {
-		if (cons.plain || cons.ofTemporaryQueue()) && cons.parked == nil {
+		if cons.parked == nil && cons.reading.canResume() {
+			cons.reading.leave(since)
+		} else if (cons.plain || cons.ofTemporaryQueue()) && cons.parked == nil {
 			cons.park(since)
 		}
 		if cons.parked == nil || cons.closing.Load() { // a closing consumer is never renewed
@@ -49,10 +48,6 @@ func (s *Service) leaveIfEmpty(c *client) {
 	}
 }
 
-func (s *Service) parkingTime() time.Duration {
-	return cmp.Or(s.Resolver.Limits().SubscriptionExpiry, defaultSubscriptionExpiry)
-}
-
 // ofTemporaryQueue reports whether the queue is the client's own, so that nobody else could take its messages.
 func (cons *consumer) ofTemporaryQueue() bool { return strings.HasPrefix(cons.at, "temp-queue:") }
 
@@ -70,7 +65,7 @@ func (cons *consumer) park(since time.Time) {
 		return
 	}
 	cons.parked = &parking{}
-	cons.parked.expiry = s.afterGrace(cons.client.runtime, since, s.parkingTime(), cons.lost)
+	cons.parked.expiry = s.afterGrace(cons.client.runtime, since, topics.Expiry(s.Resolver), cons.lost)
 	cons.release()
 }
 
@@ -104,7 +99,7 @@ func (s *Service) parkTemporaries(c *client, since time.Time) {
 	if len(c.temporaries) == 0 {
 		return
 	}
-	c.temporariesEnd = s.afterGrace(c.runtime, since, s.parkingTime(), func() {
+	c.temporariesEnd = s.afterGrace(c.runtime, since, topics.Expiry(s.Resolver), func() {
 		c.temporariesEnd = nil
 		s.deleteTemporaries(c, func(temporary) bool { return true })
 		s.leaveIfEmpty(c)

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/hyroute/hyroute/internal/positions"
 	"github.com/hyroute/hyroute/internal/sendbatch"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
@@ -19,6 +20,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/serial"
 	"github.com/hyroute/hyroute/node/internal/services"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
+	"github.com/hyroute/hyroute/node/internal/topics"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -42,6 +44,7 @@ type Service struct {
 	Auth     *auth.Authenticator // nil means the keys of the Resolver's users, with default limits
 	Budget   *budget.Budget      // for waiting requests and deliveries in transit; may be nil
 	Sessions Sessions            // nil if no MQTT server uses the Broker
+	Topics   topics.Source       // nil if no subscription gets positions
 
 	runtime       services.Runtime // the Runtime, adapted
 	feeds         []*topicFeeds    // nil unless StartFeeds was called
@@ -85,6 +88,10 @@ func (s *Service) Handle(from string, value []byte, reply func(code uint64, answ
 		r.refuse(fmt.Errorf("life must be at most %d bytes", requestOverhead))
 		return
 	}
+	if err := checkMirrored(r); err != nil {
+		r.refuse(err)
+		return
+	}
 	if r.sends() {
 		if !s.order.admit(runtime, r.ID, r.AfterID) {
 			r.refuse(errStaleEpoch)
@@ -123,6 +130,7 @@ func (s *Service) login(runtime address.Address) (*auth.Login, error) {
 // request is a client's request while it is being served.
 type request struct {
 	message.DestinationRequest
+	positions.Request
 	AfterID string `json:"afterId"` // see sendOrder
 	// Try is 1 for a send, and 2 for one that may have arrived before. Clients up to 0.8.0 leave it out.
 	Try int `json:"try"`
@@ -380,6 +388,6 @@ func (r *request) release() {
 func (r *request) resolve(name string, use destinations.Use) (destinations.Resolution, error) {
 	return r.service.Resolver.Resolve(destinations.Request{
 		Transport: destinations.Native, Name: name, Use: use, User: r.login.User(), Owner: r.runtime.ID(),
-		Observe: r.Observe && use == destinations.Consume,
+		Observe: (r.Observe || r.service.isMirror()) && use == destinations.Consume, // the queue owner has the topics
 	})
 }

@@ -23,11 +23,15 @@ func newDirectory(s *Server) *connections.Directory {
 			return bytes
 		},
 		Consumers: func(visit func(id string, bytes int)) {
+			byGuard := func(g broker.Guard, bytes int) {
+				id, _ := connections.ClientOf(g)
+				visit(id, bytes)
+			}
 			if q := s.owner.current.Load(); q != nil {
-				broker.VisitBacklogs(q.broker.Memory, func(g broker.Guard, bytes int) {
-					id, _ := connections.ClientOf(g)
-					visit(id, bytes)
-				})
+				broker.VisitBacklogs(q.broker.Memory, byGuard)
+			}
+			if t := s.services.topics; t != nil {
+				broker.VisitBacklogs(t.broker, byGuard)
 			}
 		},
 	})

@@ -73,6 +73,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 			moves = q.logs.Counters()
 		}
 	}
+	c.server.services.topics.addStats(&b)
 	if q != nil {
 		collectWebhooks(out, q)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
 	"github.com/hyroute/hyroute/node/internal/services"
 	"github.com/hyroute/hyroute/node/internal/sessioncost"
+	"github.com/hyroute/hyroute/node/internal/topics"
 	"github.com/hyroute/hyroute/node/native"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -53,8 +54,12 @@ func connectNative(
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	n := &nativeService{Node: s.node}
+	owner := &topics.Owner{
+		Broker: s.Broker, Resolver: s.Resolver, Auth: s.Auth, Budget: s.Budget, Late: s.node.GraceExtension,
+	}
 	n.service = &native.Service{
 		Broker: s.Broker, Resolver: s.Resolver, Auth: s.Auth, Budget: s.Budget, Logger: s.Logger, Runtime: n,
+		Topics: owner,
 	}
 	hooks := sessioncost.Hooks(s.Budget, slices.Concat(native.Lanes(), rooms.Lanes())...)
 	hooks.Presence = n.service.Present
@@ -97,14 +102,14 @@ func (n *nativeService) connectionChanged(client address.Address, change node.Co
 	}
 }
 
-func (n *nativeService) listen() {
-	n.runtime.Listen(func(m *host.Message) {
-		n.service.Handle(m.From, m.Bytes(), func(code uint64, a message.DestinationAnswer) {
-			if m.WantsReply() {
-				renewal := a.Lease != 0 // compat(0.6.0): one lazy acknowledgement covers the polls of several consumers
-				m.ReplyCode(code, delivery.Options{Value: a, Sliding: true, Lazy: renewal})
-			}
-		})
+func (n *nativeService) listen() { n.runtime.Listen(n.handle) }
+
+func (n *nativeService) handle(m *host.Message) {
+	n.service.Handle(m.From, m.Bytes(), func(code uint64, a message.DestinationAnswer) {
+		if m.WantsReply() {
+			renewal := a.Lease != 0 // compat(0.6.0): one lazy acknowledgement covers the polls of several consumers
+			m.ReplyCode(code, delivery.Options{Value: a, Sliding: true, Lazy: renewal})
+		}
 	})
 }
 
@@ -135,12 +140,20 @@ func (n *nativeService) Absent(client address.Address) bool {
 	return !connected && client.Domain() == n.from.Domain()
 }
 
-func (n *nativeService) followLogins(ctx context.Context, changes <-chan struct{}) {
+// followLogins has the services check their clients again whenever a login has changed.
+func followLogins(ctx context.Context, s *Server) {
 	for sleep.For(ctx, reviewPause) == nil {
 		select {
-		case <-changes:
-			n.service.Review()
+		case <-s.services.Auth.RuntimeChanges():
+			reviewClients(s)
 		case <-ctx.Done():
 		}
 	}
+}
+
+func reviewClients(s *Server) {
+	if q := s.owner.current.Load(); q != nil {
+		q.native.service.Review()
+	}
+	s.services.topics.review()
 }

@@ -53,6 +53,7 @@ type Services struct {
 	runs    rooms.RunRecord // nil unless the clock is recorded
 	events  *eventSources   // nil if the node publishes no events
 	rooms   *nodeRooms      // nil on a single node
+	topics  *nodeTopics     // nil on a single node
 	network *memnet.Network // nil, except in tests
 }
 

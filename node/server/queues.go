@@ -20,6 +20,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/protocol/webhook"
 	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
 	"github.com/hyroute/hyroute/node/internal/storage/durable"
+	"github.com/hyroute/hyroute/node/internal/topics"
 )
 
 const (
@@ -101,7 +102,7 @@ func (q *queues) start(ctx context.Context, c *Config, storage *storage, runtime
 	if q.journal != nil && q.journal.Err() != nil { // the protocols decode their journal entries after the replay
 		return c.inFolder(q.journal.Err())
 	}
-	q.group.Go(func() { q.native.followLogins(q.ctx, q.services.Auth.RuntimeChanges()) })
+	context.AfterFunc(q.ctx, q.services.topics.serve(q.native.service.Topics.(*topics.Owner)))
 	q.group.Go(func() {
 		for sleep.For(q.ctx, sweepInterval) == nil {
 			q.broker.Sweep()

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hyroute/hyroute/host"
@@ -11,6 +12,7 @@ import (
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/node/internal/sessioncost"
+	"github.com/hyroute/hyroute/node/native"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -61,12 +63,13 @@ func (n *nodeRooms) join(s *Server) {
 	n.cluster = rooms.NewCluster(s.member.Mesh(), s.owner.gateway.lease, s.config.Logger)
 }
 
-// start starts the room service, which runs until ctx ends.
+// start starts the room service and the topic service, which run until ctx ends.
 func (n *nodeRooms) start(ctx context.Context, s *Server) error {
 	if n == nil {
 		return nil
 	}
-	hooks := sessioncost.Hooks(s.services.Budget, rooms.Lanes()...)
+	hooks := sessioncost.Hooks(s.services.Budget, slices.Concat(native.Lanes(), rooms.Lanes())...)
+	hooks.Presence = s.services.topics.service.Present
 	r, err := host.Connect(serving.With(ctx, hooks), "ws://"+pipeHost+"/ws", host.Options{
 		Domain: s.config.Domain, Key: n.key, Dial: s.pipe.dial, NoDirect: true,
 	})
@@ -77,6 +80,9 @@ func (n *nodeRooms) start(ctx context.Context, s *Server) error {
 		<-ctx.Done()
 		r.Close()
 	})
+	if err := s.services.topics.start(ctx, s, r); err != nil {
+		return fmt.Errorf("start the topic service: %w", err)
+	}
 	brief, cancel := context.WithTimeout(ctx, roomsReadyWait)
 	defer cancel()
 	_ = r.Ready(brief) // not fatal: a partitioned node is assigned no rooms, and its runtime keeps trying

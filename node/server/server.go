@@ -185,8 +185,8 @@ func (s *Server) Reload() error {
 	s.services.Auth.Apply(next.rules)
 	s.node.ReviewNames()
 	s.workers.Configure(s.node, next.Workers)
+	reviewClients(s)
 	if q := s.owner.current.Load(); q != nil {
-		q.native.service.Review()
 		q.webhooks.Configure(next.webhooks)
 	}
 	return nil
@@ -202,6 +202,9 @@ func (s *Server) configureQueues(next *settings) (err error) {
 		}
 	}
 	if err := q.services.Resolver.Configure(s.config.Domain, next.Config); err != nil {
+		return err
+	}
+	if err := s.services.topics.configure(s.config.Domain, next.Config); err != nil {
 		return err
 	}
 	return s.services.rooms.configure(s.config.Domain, next.Config)

@@ -110,6 +110,7 @@ func (s *Server) start(ctx context.Context, settings *settings) error {
 	if s.config.Cluster != nil { // now, because no node can load the queues while an incomplete copy leads the journal
 		s.watchReplicas(ctx)
 	}
+	s.group.Go(func() { followLogins(ctx, s) })
 	if err := s.owner.start(ctx); err != nil {
 		return err
 	}
@@ -235,6 +236,10 @@ func (s *Server) startNode(ctx context.Context, config node.Config) (err error) 
 		}
 		config.Cluster = s.member
 		s.services.rooms.join(s)
+		if s.services.topics, err = newNodeTopics(ctx, s); err != nil {
+			return err
+		}
+		config.TopicService = s.services.topics.from
 	}
 	s.services.events = newEventSources(s.settings.Load().Events, s.member)
 	s.followLogouts(ctx)
@@ -310,6 +315,7 @@ func (s *Server) openQueues(ctx context.Context) (*queues, error) {
 		return nil, err
 	}
 	s.owner.current.Store(q)
+	q.native.service.Review() // it has served clients since start, while no review reached it
 	return q, nil
 }
 

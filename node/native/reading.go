@@ -1,0 +1,202 @@
+package native
+
+import (
+	"cmp"
+	"encoding/json"
+	"sync/atomic"
+	"time"
+
+	"github.com/hyroute/hyroute/internal/positions"
+	"github.com/hyroute/hyroute/node/auth"
+	"github.com/hyroute/hyroute/node/broker"
+	"github.com/hyroute/hyroute/node/internal/feed"
+	"github.com/hyroute/hyroute/node/internal/topics"
+)
+
+// A reading is the part of a consumer whose deliveries have positions (docs/internals/positions.md). It tells the
+// client its place wherever the positions alone do not. Except for its atomic fields, only the client's task queue uses
+// it.
+type reading struct {
+	cons         *consumer
+	subscription *topics.Subscription
+	filter       string
+	cursor       *broker.Cursor
+	moves        uint64          // see positions.Request
+	first        positions.Place // for the answers
+
+	standing string      // what the latest ticket was issued for
+	expires  time.Time   // likewise
+	renewal  *time.Timer // fires at expires
+	void     bool        // its permission was narrowed, so it gets no more tickets
+	absence  broker.Absence
+
+	revision  atomic.Uint64 // of the losses that the client knows of when it has had the latest place
+	hasTicket atomic.Bool   // the client has one, or gets it with the answer
+	ticketDue atomic.Bool   // it follows the retained messages
+	unread    atomic.Int32  // places in the feed
+	scheduled atomic.Bool   // update is in the task queue
+}
+
+// start follows the consumer's creation, and precedes its first credit. revision is the client's, if it continues.
+func (r *reading) start(revision uint64) {
+	cons := r.cons
+	if !r.subscription.Resumed {
+		revision = 0
+	}
+	losses := broker.LossesOf(cons.source)
+	r.revision.Store(cmp.Or(revision, losses.Revision()))
+	r.cursor.Start(r.subscription.Retained, revision)
+	r.subscription.Retained = nil
+	r.checkScope()
+}
+
+// greet puts the first place into the feed. It follows the retained messages into the subscription.
+func (r *reading) greet() {
+	_, retained := r.cursor.Settled()
+	r.first = r.place(r.subscription.Terms.Start, retained)
+	r.hasTicket.Store(r.first.Ticket != nil)
+	r.send(r.first, 0)
+}
+
+// place has no ticket while retained messages are on their way, because they would not come again.
+func (r *reading) place(after uint64, retained bool) positions.Place {
+	p := positions.Place{History: r.subscription.History, After: after}
+	r.ticketDue.Store(retained && !r.void)
+	if retained || r.void {
+		return p
+	}
+	login := r.cons.client.login.Load()
+	r.standing = auth.StandingOf(login)
+	r.expires = login.Expires()
+	p.Ticket = r.subscription.Ticket(r.standing, r.expires)
+	r.stopRenewal()
+	if !r.expires.IsZero() {
+		r.renewal = time.AfterFunc(time.Until(r.expires), r.scheduleUpdate)
+	}
+	return p
+}
+
+func (r *reading) stopRenewal() {
+	if r.renewal != nil {
+		r.renewal.Stop()
+	}
+}
+
+func (r *reading) send(p positions.Place, revision uint64) {
+	head, _ := json.Marshal(struct { // it has only integers and bytes
+		Place    positions.Place `json:"place"`
+		Revision uint64          `json:"revision,omitempty"`
+	}{p, revision})
+	r.unread.Add(1)
+	r.cons.feed.addPlace(&p, feed.NewItem(head, nil))
+}
+
+// scheduleUpdate does not block, and takes no lock of the broker.
+func (r *reading) scheduleUpdate() {
+	waits := r.scheduled.Swap(true)
+	if waits {
+		return
+	}
+	cons := r.cons
+	cons.service.schedule(cons.client.runtime, func() {
+		r.scheduled.Store(false)
+		if cons.client.consumers[cons.to] == cons {
+			cons.feed.grant() // catching up may have waited for memory
+			r.update(false)
+		}
+	})
+}
+
+// update sends a place if the client's is out of date, or in any case with force.
+func (r *reading) update(force bool) {
+	cons := r.cons
+	through, retained := r.cursor.Settled()
+	known := r.subscription.Hold.Position()
+	revision := broker.ReachedRevision(cons.source)
+	if broker.HasLossAhead(cons.source) { // a client that went on from behind the loss would never hear of it
+		through = known
+	}
+	moved := through > known && r.unread.Load() == 0
+	lost := revision != r.revision.Load()
+	if !force && !moved && !lost && (retained || !r.needsTicket()) {
+		return
+	}
+	r.revision.Store(revision)
+	if !lost {
+		revision = 0
+	}
+	r.send(r.place(through, retained), revision)
+}
+
+func (r *reading) needsTicket() bool {
+	login := r.cons.client.login.Load()
+	outlives := !r.expires.IsZero() && time.Until(r.expires) <= 0 && !login.Expires().Equal(r.expires)
+	return !r.void && (r.ticketDue.Load() || outlives || auth.StandingOf(login) != r.standing)
+}
+
+// noteProgress follows each grant. reached has the places that the client has passed since. r may be nil.
+func (r *reading) noteProgress(reached []*positions.Place, settled bool) {
+	if r == nil {
+		return
+	}
+	for _, p := range reached {
+		r.cursor.Told(p.After)
+		r.unread.Add(-1)
+		r.hasTicket.Store(p.Ticket != nil)
+	}
+	r.cursor.CatchUp()
+	told := r.cons.losses.told.Load()
+	if settled && (r.ticketDue.Load() || told != 0 && told != r.revision.Load()) {
+		r.scheduleUpdate()
+	}
+}
+
+// follow is called whenever the client's login or permissions may have changed. r may be nil.
+func (r *reading) follow() {
+	if r == nil {
+		return
+	}
+	r.cursor.FollowScope()
+	voided := r.checkScope()
+	if voided || r.needsTicket() {
+		r.update(voided)
+	}
+}
+
+// checkScope voids the tickets once the subscriber may not read the whole filter, and reports whether it has done so.
+func (r *reading) checkScope() (voided bool) {
+	scope := r.cons.guard.Scope()
+	if r.void || scope != nil && !scope.Narrowed {
+		return false
+	}
+	r.withdraw()
+	return true
+}
+
+// withdraw voids the tickets. r may be nil.
+func (r *reading) withdraw() {
+	if r != nil && !r.void {
+		r.void = true
+		r.subscription.Void()
+	}
+}
+
+// canResume reports whether the client can continue without the consumer. r may be nil.
+func (r *reading) canResume() bool { return r != nil && !r.void && r.hasTicket.Load() }
+
+// leave makes end keep the history for a client that may return. r may be nil.
+func (r *reading) leave(since time.Time) {
+	if r != nil && !r.void {
+		s := r.cons.service
+		r.absence = broker.Absence{Since: since, For: topics.Expiry(s.Resolver), Late: s.runtime.GraceExtension}
+		r.cursor.Leave()
+	}
+}
+
+// end follows the end of the subscription. r may be nil.
+func (r *reading) end() {
+	if r != nil {
+		r.stopRenewal()
+		r.subscription.End(r.absence)
+	}
+}
