@@ -28,6 +28,7 @@ type port struct {
 	feeds     feedTable
 	livePeers sync.Map // *p2p.Stub by runtime URL
 
+	firstTopics  string      // layer.Node.Topics until the transport has the first socket
 	opening      atomic.Bool // see layer.Node
 	addressRules atomic.Bool // see hasAddressRules
 }
@@ -55,9 +56,20 @@ func (p *port) Node() layer.Node {
 	link := p.runtime.links.get(p.runtime.Domain())
 	node := p.runtime.nodes.get(p.runtime.Domain(), "")
 	return layer.Node{
+		Topics:    p.topics(node),
 		Connected: link.open, Opening: p.opening.Load(), Renewable: p.runtime.options.TokenFunc != nil, Err: link.err,
 		Notifies: node != nil && node.Notifies(),
 	}
+}
+
+func (p *port) topics(node *stubs.Node) string {
+	if node == nil {
+		return p.firstTopics
+	}
+	if service, known := node.Topics(); known {
+		return service
+	}
+	return p.firstTopics
 }
 
 func (p *port) Progress() pacing.Progress {

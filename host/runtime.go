@@ -172,6 +172,9 @@ func findDomain(
 func (r *Runtime) begin(socket *stubs.Socket, storage *persistence, previous *previousRun, guessed bool) error {
 	r.loop = newLoop(r, socket, storage, guessed)
 	r.layers.port.opening.Store(socket != nil && !guessed)
+	if socket != nil {
+		r.layers.port.firstTopics = socket.Topics()
+	}
 	if err := r.loop.setDomain(r.domain); err != nil {
 		return err
 	}

@@ -86,6 +86,7 @@ func (l *link) run(ctx context.Context) Changed {
 	l.node.encryption.Lock()
 	prekey := l.node.encryption.Connect(relayOutput{l}, l.socket.node.Prekeys)
 	l.node.encryption.Unlock()
+	l.node.learnTopics(l.socket)
 	var err error
 	if l.proof, err = l.node.proof(l.socket, l.loginToken, prekey); err != nil {
 		return Changed{Status: Failed, Reason: "bad-proof", Err: err}

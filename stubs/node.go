@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coder/websocket"
@@ -55,6 +56,7 @@ type Node struct {
 	emitting   sync.Mutex // serializes calls of the sink
 	encryption encryption
 	abandoned  abandonedSocket
+	topics     atomic.Pointer[string] // see Topics
 
 	// Only the goroutine of the current connection attempt writes these fields.
 	urls         []string      // in the order to try them

@@ -12,8 +12,18 @@ import (
 // An Item is a topic's message or a log's page. H is the type of its head.
 type Item[H any] struct {
 	Number, Follows uint64
-	Head            *H // may be shared with other items
+	Position        uint64 // in a topic's history, or 0
+	Head            *H     // may be shared with other items
 	Body            []byte
+}
+
+func (i *Item[H]) readNumbers(content []byte) error {
+	i.Position = 0
+	rest, err := feedwire.ReadNumbers(content, &i.Number, &i.Follows)
+	if len(rest) > 0 {
+		_, err = feedwire.ReadNumbers(rest, &i.Position)
+	}
+	return err
 }
 
 // A Packet is a part of a feed of items.
@@ -112,11 +122,11 @@ func (r *Receiver[H]) decode(records []byte, onSocket bool) (items []Item[H], er
 			item.Head = new(H)
 			err = json.Unmarshal(content, item.Head)
 		case kind == feedwire.Position:
-			_, err = feedwire.ReadNumbers(content, &item.Number, &item.Follows)
+			err = item.readNumbers(content)
 		case kind == feedwire.Body:
 			item.Body = bytes.Clone(content)
 			items = append(items, item)
-			item = Item[H]{Number: item.Number + 1, Head: item.Head}
+			item = Item[H]{Number: item.Number + 1, Position: feedwire.NextPosition(item.Position), Head: item.Head}
 		case !onSocket:
 			err = r.welcome(content)
 		}

@@ -101,6 +101,8 @@ type Node struct {
 	// Notifies means that a Recheck follows whenever a service of this domain may have lost state, so that layers need
 	// not poll. Read it after each answer of the service.
 	Notifies bool
+	// Topics is the address of the service for plain subscriptions at the latest node, or "" if that has none.
+	Topics string
 }
 
 // A Change is a connectivity event after which a layer may have to recover its state.

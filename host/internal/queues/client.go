@@ -1,6 +1,7 @@
 package queues
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -10,21 +11,24 @@ import (
 	"sync/atomic"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
+	"github.com/hyroute/hyroute/internal/positions"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
 // A Client is the queue layer of one runtime.
 type Client struct {
-	port      layer.Port
-	endpoint  func() (layer.Endpoint, error) // sends the requests; its address proves which runtime they come from
-	consumers atomic.Uint64
-	started   sync.Map      // its keys are the running *Consumer
-	holds     atomic.Bool   // the node may have consumers or temporary queues of this run
-	answered  atomic.Bool   // the queue service has answered at least once, so it exists
-	changes   atomic.Uint64 // counts the changes through which a reply may be lost
+	port        layer.Port
+	endpoint    func() (layer.Endpoint, error) // sends the requests; its address proves which runtime they come from
+	consumers   atomic.Uint64
+	started     sync.Map      // its keys are the running *Consumer
+	holds       atomic.Bool   // the node may have consumers or temporary queues of this run
+	holdsTopics atomic.Bool   // a topic service may have consumers of this run
+	answered    atomic.Bool   // the queue service has answered at least once, so it exists
+	changes     atomic.Uint64 // counts the changes through which a reply may be lost
 
-	answers answers
+	answers       answers
+	topicServices topicServices
 
 	consuming     context.Context // ends when no more handlers may start
 	stopConsuming context.CancelFunc
@@ -157,21 +161,27 @@ func (cl *Client) Browse(ctx context.Context, at, selector string) iter.Seq2[*me
 	}
 }
 
-// outgoing encodes a request. The client's endpoint must already be open.
-func (cl *Client) outgoing(request *message.DestinationRequest, body []byte) layer.Outgoing {
-	return cl.outgoingTry(request, body, 0)
+// A request is a message.DestinationRequest with the fields that only this package sets.
+type request struct {
+	*message.DestinationRequest
+	positions.Request
+	Try int `json:"try,omitempty"` // for a send: 1 for its first try, and 2 for one that may repeat it
+
+	service string // "" for the queue owner's
 }
 
-// outgoingTry is outgoing for a send, with 1 for its first try and 2 for one that may repeat it.
-func (cl *Client) outgoingTry(request *message.DestinationRequest, body []byte, try int) layer.Outgoing {
+// outgoing encodes a request to the queue owner. The client's endpoint must already be open.
+func (cl *Client) outgoing(r *message.DestinationRequest) layer.Outgoing { return cl.withBody(r, nil) }
+
+func (cl *Client) withBody(r *message.DestinationRequest, body []byte) layer.Outgoing {
+	return cl.encode(request{DestinationRequest: r}, body)
+}
+
+func (cl *Client) encode(r request, body []byte) layer.Outgoing {
 	from, _ := cl.endpoint()
-	fields := struct {
-		*message.DestinationRequest
-		Try int `json:"try,omitempty"`
-	}{request, try}
-	head, _ := json.Marshal(fields) // it has only strings, integers and booleans
+	head, _ := json.Marshal(r) // it has only strings, integers and booleans
 	content := append(append(head, '\n'), body...)
-	return layer.Outgoing{From: from.Address(), To: cl.service(), RelayOnly: true, Body: content}
+	return layer.Outgoing{From: from.Address(), To: cmp.Or(r.service, cl.service()), RelayOnly: true, Body: content}
 }
 
 // acknowledge sends an accept or return request, and retries until it is delivered or the runtime stops. Retrying is
@@ -223,13 +233,23 @@ func (cl *Client) Flush(ctx context.Context) error {
 
 // Leave asks the node to release this runtime's consumers and temporary queues immediately.
 func (cl *Client) Leave(ctx context.Context) {
-	if node := cl.port.Node(); !cl.holds.Load() || !node.Connected && !node.Opening {
+	if node := cl.port.Node(); !cl.holds.Load() && !cl.holdsTopics.Load() || !node.Connected && !node.Opening {
 		return
 	}
-	if _, err := cl.endpoint(); err == nil {
-		request := &message.DestinationRequest{Do: "leave", Life: cl.port.Self().Run, Running: cl.running()}
-		// If this fails, the node releases what the runtime holds once the runtime is gone.
-		_, _ = cl.port.Request(ctx, cl.outgoing(request, nil))()
+	if _, err := cl.endpoint(); err != nil {
+		return
+	}
+	var services []string
+	if cl.holds.Load() {
+		services = append(services, cl.service())
+	}
+	if service := cl.topicService(); service != nil && cl.holdsTopics.Load() {
+		services = append(services, service.address)
+	}
+	leave := &message.DestinationRequest{Do: "leave", Life: cl.port.Self().Run, Running: cl.running()}
+	for _, service := range services {
+		wait := cl.port.Request(ctx, cl.encode(request{DestinationRequest: leave, service: service}, nil))
+		defer wait() // if this fails, the node releases what the runtime holds once the runtime is gone
 	}
 }
 

@@ -64,8 +64,7 @@ func (c *Consumer) requestClose(ctx context.Context, forget bool) error {
 	if forget {
 		request.Durable = c.durable
 	}
-	_, err := c.client.Ask(ctx, request, nil)
-	return err
+	return c.ask(ctx, request)
 }
 
 // running returns the deliveries whose handlers have begun, and whose results the node may lack.

@@ -14,6 +14,7 @@ import (
 	"github.com/hyroute/hyroute/host/internal/feed"
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/internal/feedwire"
+	"github.com/hyroute/hyroute/internal/positions"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -64,7 +65,9 @@ type Consumer struct {
 	stop      context.CancelFunc
 	returns   returnedGroups
 	seen      seenDeliveries
-	feed      *topicFeed // nil without receipts
+	feed      *topicFeed                   // nil without receipts
+	service   atomic.Pointer[topicService] // of the latest consume request
+	atOwner   bool                         // see chooseService; guarded by the lease's lock
 	closed    sync.Once
 	closing   atomic.Bool
 	holdUp    layer.HoldUpMonitor // not for shared messages, which are jobs that may take long
@@ -114,7 +117,6 @@ func (cl *Client) Consume(
 	if c.endpoint, err = cl.port.Open(from.Address() + "/" + name); err != nil {
 		return nil, err
 	}
-	cl.holds.Store(true)
 	c.ctx, c.stop = context.WithCancel(ctx)
 	if c.receipts {
 		c.feed = newTopicFeed(c)
@@ -132,8 +134,9 @@ func (cl *Client) Consume(
 	})
 	if err != nil {
 		if layer.ErrorOf(err).Maybe {
-			cl.port.Send(cl.outgoing(&message.DestinationRequest{Do: "close", To: c.endpoint.Address()}, nil),
-				func(error) {})
+			m := cl.outgoing(&message.DestinationRequest{Do: "close", To: c.endpoint.Address()})
+			m.To = cl.addressOf(c.service.Load())
+			cl.port.Send(m, func(error) {})
 		}
 		c.stop()
 		stopWatching()
@@ -162,36 +165,66 @@ func (cl *Client) Consume(
 // attach creates the consumer on the node, or renews its lease if it already exists.
 func (c *Consumer) attach(ctx context.Context, at address.Destination, o Options) (message.DestinationAnswer, error) {
 	for {
-		request := &message.DestinationRequest{
-			Do: "consume", At: at.String(), To: c.endpoint.Address(), Life: c.client.port.Self().Run,
-			Durable: o.Durable, Credit: o.Credit, Priority: o.Priority, Concurrency: max(o.Concurrency, 1),
-			Passive: true, Receipts: c.receipts, Confirms: o.Durable != "", Observe: c.observe,
-			Marks: true, SkipsExpired: true, Paced: c.paced,
-		}
-		if term := c.lease.term.Load(); c.shared && term != nil {
-			request.Epoch = term.epoch
-			request.Running = c.running()
-		}
-		if c.feed != nil {
-			request.Socket = feed.Mode(c.client.port)
-			request.Progress = c.feed.progress.current()
-		}
-		if o.Selector != "" {
-			request.Do = message.ConsumeExtended
-			request.Selector = o.Selector
+		r := c.consumeRequest(at, o)
+		service := c.chooseService(r.Positions)
+		if service != nil {
+			r.Moves = service.moves
 		}
 		asked := c.client.port.Now()
-		answer, err := c.client.Ask(ctx, request, nil)
-		if request.To != c.endpoint.Address() {
-			continue // the runtime had guessed its domain wrong
+		answer, err := c.client.askAt(ctx, service, r)
+		if err == errMoved || r.To != c.endpoint.Address() { // or the runtime had guessed its domain wrong
+			continue
 		}
 		if err == nil {
-			c.nodeKeepsJobs.Store(answer.KeepsJobs)
-			c.clock.set(&answer, asked, c.client.port.Now())
-			c.setPatience(answer.Patience)
-			c.checkRevision(&answer)
+			c.takeAnswer(&answer, asked)
+			return answer, nil
+		}
+		reason := layer.ErrorOf(err).Reason
+		if reason == positions.Elsewhere && service != nil {
+			c.atOwner = true
+			continue
+		}
+		if reason == "forbidden" && c.feed != nil {
+			c.feed.place.Refused()
 		}
 		return answer, err
+	}
+}
+
+func (c *Consumer) consumeRequest(at address.Destination, o Options) request {
+	r := request{DestinationRequest: &message.DestinationRequest{
+		Do: "consume", At: at.String(), To: c.endpoint.Address(), Life: c.client.port.Self().Run,
+		Durable: o.Durable, Credit: o.Credit, Priority: o.Priority, Concurrency: max(o.Concurrency, 1),
+		Passive: true, Receipts: c.receipts, Confirms: o.Durable != "", Observe: c.observe,
+		Marks: true, SkipsExpired: true, Paced: c.paced,
+	}}
+	if term := c.lease.term.Load(); c.shared && term != nil {
+		r.Epoch = term.epoch
+		r.Running = c.running()
+	}
+	if c.feed != nil {
+		r.Socket = feed.Mode(c.client.port)
+		r.Progress = c.feed.progress.current()
+		r.Place = c.feed.place.Place()
+		r.Positions = (r.Socket != "" || r.Place != nil) && !c.observe && !at.Temporary && at.Host == ""
+	}
+	if r.Place != nil {
+		r.Revision = c.revisions.latestAnswer()
+	}
+	if o.Selector != "" {
+		r.Do = message.ConsumeExtended
+		r.Selector = o.Selector
+	}
+	return r
+}
+
+func (c *Consumer) takeAnswer(answer *message.DestinationAnswer, asked time.Time) {
+	c.nodeKeepsJobs.Store(answer.KeepsJobs)
+	c.clock.set(answer, asked, c.client.port.Now())
+	c.setPatience(answer.Patience)
+	c.checkRevision(answer)
+	if c.feed != nil {
+		c.feed.place.Answered(answer)
 	}
 }
 
@@ -202,8 +235,17 @@ func (c *Consumer) notify(request *message.DestinationRequest, failed func()) {
 	}
 	request.Do = "accept"
 	request.To = c.endpoint.Address()
-	m := c.client.outgoing(request, nil)
+	c.post(request, failed)
+}
+
+// post sends a request once, to the consumer's current service.
+func (c *Consumer) post(request *message.DestinationRequest, failed func()) {
+	m := c.client.outgoing(request)
 	m.Until = c.client.consuming
+	if service := c.service.Load(); service != nil {
+		m.To = service.address
+		m.Until = service.notices
+	}
 	c.client.port.Send(m, func(err error) {
 		if err != nil {
 			go failed()
@@ -246,7 +288,7 @@ func readDelivery(content []byte) (head message.DestinationDelivery, body []byte
 // receive is the endpoint's listener. With a worker pool it never blocks, because the messages of a slow group would
 // otherwise fill the session's window.
 func (c *Consumer) receive(m *layer.Incoming) {
-	if m.From != c.client.service() {
+	if m.From != c.client.addressOf(c.service.Load()) {
 		return // only the node is trusted to state the sender's user
 	}
 	if c.feed != nil {
@@ -261,6 +303,9 @@ func (c *Consumer) receive(m *layer.Incoming) {
 	isNew := c.seen.add(&head)
 	if !isNew {
 		return
+	}
+	if c.feed != nil {
+		c.feed.place.NoteEpoch(head.Epoch)
 	}
 	if c.workers == nil {
 		c.handle(&head, body, err)
@@ -289,13 +334,14 @@ func (c *Consumer) blocker() any {
 }
 
 // handle runs the handler, and then accepts or returns the delivery. err is the error from decoding the delivery; if it
-// is not nil, the delivery is returned without running the handler.
-func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err error) {
+// is not nil, the delivery is returned without running the handler. handle reports whether the message must not come
+// again.
+func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err error) (done bool) {
 	cl := c.client
 	c.checkMark(head)
 	skipped := c.returns.skips(head)
 	if skipped {
-		return
+		return false
 	}
 	if c.shared {
 		c.renewals.hold(1)
@@ -303,17 +349,17 @@ func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err er
 		c.lease.extend(head)
 		covered := c.lease.covers(c.ctx, head.Epoch)
 		if !covered {
-			return // the node requeues the message
+			return false // the node requeues the message
 		}
 	}
 	expired := c.hasExpired(head)
 	if expired {
 		c.skipExpired(head.Delivery)
-		return
+		return true
 	}
 	begun := c.begin(head)
 	if !begun {
-		return // the node requeues the message
+		return false // the node requeues the message
 	}
 	if err == nil {
 		err = c.callHandler(head, body)
@@ -340,16 +386,14 @@ func (c *Consumer) handle(head *message.DestinationDelivery, body []byte, err er
 		}
 	})
 	if !head.Receipt {
-		cl.acknowledge(cl.outgoing(&outcome, nil), func() { c.forget(outcome.Delivery) })
+		cl.acknowledge(cl.outgoing(&outcome), func() { c.forget(outcome.Delivery) })
 	}
+	return err == nil
 }
 
 // awaitReturn returns a delivery, and waits until the node has taken it back. Its receipt would otherwise accept it.
 func (c *Consumer) awaitReturn(request *message.DestinationRequest) {
-	ask := func() error {
-		_, err := c.client.Ask(c.ctx, request, nil)
-		return err
-	}
+	ask := func() error { return c.ask(c.ctx, request) }
 	pause := func(*layer.Error, int) time.Duration { return retryDelay }
 	_ = layer.Retry(c.ctx, c.client.port, ask, pause) // fails only if the consumer has ended
 }

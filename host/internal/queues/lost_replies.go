@@ -29,6 +29,9 @@ func (cl *Client) countChange(change layer.Change) {
 	if change.NeedsCheck() {
 		cl.changes.Add(1)
 	}
+	if change == layer.Up && cl.holdsTopics.Load() {
+		go cl.topicService()
+	}
 }
 
 // A postStamp says when a request or a probe was posted. The zero value is long ago.
@@ -54,10 +57,10 @@ func (cl *Client) try(ctx context.Context, m layer.Outgoing, at string) (*layer.
 	posted := cl.stamp()
 	wait := sequence.Request(ctx, cl.port, m)
 	stopTimer := layer.SlidingTimerUpTo(cl.port, probeDelay, maxProbeDelay, func() {
-		cl.probe(ctx, &sequence, posted)
+		cl.probe(ctx, &sequence, posted, m.To)
 		if isOnPeerNode(at) {
 			cl.waitToProbe(ctx, peerAnswerTime)
-			cl.probe(ctx, &sequence, postStamp{})
+			cl.probe(ctx, &sequence, postStamp{}, m.To)
 		}
 		cancel(errReplyLost) // has no effect if the request has ended
 	})
@@ -71,10 +74,11 @@ func (cl *Client) try(ctx context.Context, m layer.Outgoing, at string) (*layer.
 
 // probe sends probes until one is answered or ctx ends. A probe can be lost too, so the wait for the next begins at
 // once. A late answer to an earlier one still counts.
-func (cl *Client) probe(ctx context.Context, sequence *layer.Sequence, posted postStamp) {
+func (cl *Client) probe(ctx context.Context, sequence *layer.Sequence, posted postStamp, service string) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	m := cl.outgoing(&message.DestinationRequest{Do: "accept"}, nil) // names no delivery, so it has no effect
+	m := cl.outgoing(&message.DestinationRequest{Do: "accept"}) // names no delivery, so it has no effect
+	m.To = service
 	m.Deadline = layer.DefaultTimeout
 	var failed atomic.Bool
 	for ctx.Err() == nil {

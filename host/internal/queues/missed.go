@@ -26,6 +26,12 @@ func (r *revisions) record(field *uint64, revision uint64) bool {
 	return isNew
 }
 
+func (r *revisions) latestAnswer() uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.answered
+}
+
 // checkRevision warns if the answer to consume shows that a subscriber may have missed messages.
 func (c *Consumer) checkRevision(answer *message.DestinationAnswer) {
 	revision := answer.Revision

@@ -75,9 +75,13 @@ func (c *Consumer) skipExpired(delivery uint64) {
 	c.tell(&message.DestinationRequest{Do: "return", Delivery: delivery, Expired: true})
 }
 
-// tell repeats a request until the node has it, and does not wait.
+// tell repeats a request until the queue owner has it, and does not wait. A topic service gets it once.
 func (c *Consumer) tell(request *message.DestinationRequest) {
 	request.To = c.endpoint.Address()
+	if c.service.Load() != nil { // its node may be gone for good
+		c.post(request, func() {})
+		return
+	}
 	c.client.work.Update(func() { c.client.acks++ })
-	c.client.acknowledge(c.client.outgoing(request, nil), func() {})
+	c.client.acknowledge(c.client.outgoing(request), func() {})
 }

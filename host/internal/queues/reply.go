@@ -43,7 +43,7 @@ func (cl *Client) postReply(ctx context.Context, request *message.DestinationReq
 		return &layer.Error{Code: layer.Closed, To: request.At}
 	}
 	ctx, cancel := cl.port.WithDeadline(ctx)
-	wait := cl.port.Request(ctx, cl.outgoing(request, body))
+	wait := cl.port.Request(ctx, cl.withBody(request, body))
 	go func() {
 		defer cancel()
 		defer cl.work.Update(func() { cl.requests-- })

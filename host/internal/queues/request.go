@@ -40,8 +40,13 @@ const untilWithdrawn = 24 * time.Hour
 
 // Ask makes a request, and repeats it if the node has restarted.
 func (cl *Client) Ask(
-	ctx context.Context, request *message.DestinationRequest, body []byte,
+	ctx context.Context, r *message.DestinationRequest, body []byte,
 ) (message.DestinationAnswer, error) {
+	return cl.ask(ctx, request{DestinationRequest: r}, body)
+}
+
+func (cl *Client) ask(ctx context.Context, r request, body []byte) (message.DestinationAnswer, error) {
+	request := r.DestinationRequest
 	var answer message.DestinationAnswer
 	if _, err := cl.endpoint(); err != nil {
 		return answer, err
@@ -57,11 +62,10 @@ func (cl *Client) Ask(
 	}
 	ctx, cancel := cl.withDeadline(ctx, request) // one deadline for all tries
 	defer cancel()
-	try := 0
 	if isSend(request) && request.ID != "" {
-		try = 1
+		r.Try = 1
 	}
-	m := cl.outgoingTry(request, body, try)
+	m := cl.encode(r, body)
 	switch _, bounded := ctx.Deadline(); {
 	case isSend(request):
 	case !bounded:
@@ -79,9 +83,9 @@ func (cl *Client) Ask(
 		failed := explain(request, *layer.ErrorOf(err))
 		maybe = maybe || failed.Maybe
 		failed.Maybe = maybe
-		if maybe && try == 1 {
-			try = 2
-			m.Body = cl.outgoingTry(request, body, try).Body
+		if maybe && r.Try == 1 {
+			r.Try = 2
+			m.Body = cl.encode(r, body).Body
 		}
 		return failed
 	}, cl.pause)

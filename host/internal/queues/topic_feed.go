@@ -4,15 +4,23 @@ import (
 	"sync/atomic"
 
 	"github.com/hyroute/hyroute/host/internal/feed"
+	"github.com/hyroute/hyroute/internal/positions"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-type packet = feed.Packet[message.DestinationDelivery]
+// An itemHead is that of a delivery, or else has only a place and perhaps a revision.
+type itemHead struct {
+	message.DestinationDelivery
+	Place *positions.Place `json:"place"`
+}
+
+type packet = feed.Packet[itemHead]
 
 // A topicFeed runs the handler of a plain subscription for the deliveries that come in a feed.
 type topicFeed struct {
-	feed.Receiver[message.DestinationDelivery]
+	feed.Receiver[itemHead]
 	consumer *Consumer
+	place    positions.Tracker
 	progress feedProgress
 	worker   *workerPool
 	rest     atomic.Int64 // the deliveries behind the current one in its packet
@@ -40,18 +48,36 @@ func (f *topicFeed) handle(p *packet) {
 	var head message.DestinationDelivery
 	for i, item := range p.Items {
 		f.rest.Store(int64(len(p.Items) - 1 - i))
-		head = *item.Head
+		head = item.Head.DestinationDelivery
 		head.Epoch = p.Owner
 		head.Delivery = item.Number
 		head.Follows = item.Follows
 		head.Receipt = true
 		isNew := c.seen.add(&head)
 		if isNew {
-			c.handle(&head, item.Body, nil)
+			f.handleItem(&head, &item)
 			f.progress.handled(item.Number)
 		}
 	}
 	f.progress.packetDone(p)
+}
+
+func (f *topicFeed) handleItem(head *message.DestinationDelivery, item *feed.Item[itemHead]) {
+	c := f.consumer
+	if place := item.Head.Place; place != nil {
+		c.checkMark(head)
+		f.place.Reach(head.Epoch, *place)
+		return
+	}
+	needed := f.place.Begin(head, item.Position)
+	if !needed {
+		c.checkMark(head)
+		return
+	}
+	done := c.handle(head, item.Body, nil)
+	if done {
+		f.place.Handled(item.Position)
+	}
 }
 
 // waiting counts the deliveries that the handler has not had. f may be nil.
