@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { brotliCompressSync, constants } from "node:zlib";
 
-const scriptBudget = 125_000;
+const scriptBudget = 126_000;
 const moduleBudget = 651_000;
 
 const options = { baseline: { type: "boolean" } };

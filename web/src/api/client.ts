@@ -137,6 +137,7 @@ export class Client {
       sendDatagrams: (peer, datagrams) => this.bridge.carriers.sendDatagrams(peer, datagrams),
       progress: () => options.first.stub.monitor.progress.measurements,
       notifies: () => options.first.stub.notifies,
+      topics: () => options.first.stub.topics,
     });
     options.first.stub.onRecheck = () => this.port.tell("recheck");
     this.layers = new Layers(this.port, emitter);

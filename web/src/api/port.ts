@@ -49,6 +49,7 @@ export interface PortOptions {
   sendDatagrams(peer: string, datagrams: Bytes[]): boolean;
   progress(): Progress;
   notifies(): boolean;
+  topics(): string | undefined;
 }
 
 /** The port of a runtime. */
@@ -92,7 +93,7 @@ export class RuntimePort implements Port {
   }
 
   node(): NodeState {
-    const { readiness, home, login, notifies } = this.#options;
+    const { readiness, home, login, notifies, topics } = this.#options;
     const state = readiness.nodeOf(home.url);
     const error = typeof state === "object" ? state : undefined;
     const opening = state === false && home.confirmed;
@@ -102,6 +103,7 @@ export class RuntimePort implements Port {
       opening,
       renewable: login().renewable,
       notifies: notifies(),
+      topics: topics(),
       error,
     };
   }

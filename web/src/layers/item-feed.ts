@@ -12,6 +12,8 @@ const positionKind = 3;
 export interface Item<Head> {
   readonly number: number;
   readonly follows: number;
+  /** In a topic's history, or 0. */
+  readonly position: number;
   /** May be shared with other items. */
   readonly head: Head;
   readonly body: Bytes;
@@ -50,6 +52,7 @@ export class ItemFeed<Head> {
   readonly #socket: SocketFeed;
   readonly #take: (packet: Packet<Head>) => Promise<void> | true;
   #number = 1;
+  #position = 0;
   #head: Head | undefined;
 
   /** If `take` returns a promise, the report of a packet from the socket waits for it. */
@@ -69,6 +72,7 @@ export class ItemFeed<Head> {
       this.stream = stream;
       this.next = 0;
       this.#number = 1;
+      this.#position = 0;
     }
     if (stream !== this.stream) return;
     const items = index === this.next ? this.#decode(records, false) : [];
@@ -90,13 +94,17 @@ export class ItemFeed<Head> {
       if (kind === headKind) {
         this.#head = JSON.parse(fromUtf8(content)!);
       } else if (kind === bodyKind) {
-        items.push({ number: this.#number, follows, head: this.#head!, body: new Uint8Array(content) });
+        const body = new Uint8Array(content);
+        items.push({ number: this.#number, follows, position: this.#position, head: this.#head!, body });
         this.#number++;
+        if (this.#position > 0) this.#position++;
         follows = 0;
       } else if (kind === positionKind) {
         const [number, afterNumber] = readNumber(content);
         this.#number = number;
-        [follows] = readNumber(afterNumber);
+        const [followed, position] = readNumber(afterNumber);
+        follows = followed;
+        this.#position = position.length > 0 ? readNumber(position)[0] : 0;
       } else if (!onSocket) {
         const [feed, key] = readNumber(content);
         this.#socket.replace({ feed, key: hex(key) || undefined });

@@ -36,6 +36,8 @@ export interface NodeState {
    * after each answer of the service.
    */
   readonly notifies?: boolean | undefined;
+  /** The address of the latest node's own service for plain subscriptions, if it has one. */
+  readonly topics?: string | undefined;
   /** Why the last attempt or connection failed. */
   readonly error?: HyrouteError | undefined;
 }

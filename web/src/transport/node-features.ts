@@ -13,16 +13,21 @@ export interface NodeFeatures {
   readonly run?: unknown;
   /** It offers notices of lost state. compat(0.6.0) */
   readonly recheck?: boolean;
+  /** The address of its own service for plain subscriptions, in a cluster. compat(0.8.0) */
+  readonly topics?: string | undefined;
+  readonly topicsPrekey?: unknown;
 }
 
 /** A supervised socket gets no marks, whose echoes would wake a hibernating object. */
 export function readFeatures({ body }: Json, supervised: boolean | undefined): NodeFeatures {
-  const { prekeys, permits, marks, run, recheck } = body ?? {};
+  const { prekeys, permits, marks, run, recheck, topics, topicsPrekey } = body ?? {};
   return {
     prekeys: prekeys === true,
     permits: permits === true,
     marks: marks === true && !supervised,
     run,
     recheck: recheck === true,
+    topics: typeof topics === "string" ? topics : undefined,
+    topicsPrekey,
   };
 }

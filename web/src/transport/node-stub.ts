@@ -59,6 +59,8 @@ export class NodeStub {
   relay: Relay | undefined;
   /** The node says whenever its services may have lost state of this runtime, and `onRecheck` is then called. */
   notifies = false;
+  /** As the latest handshake has it. */
+  topics: string | undefined;
   onRecheck: (() => void) | undefined;
 
   readonly #urls: string[];
@@ -346,6 +348,7 @@ export class NodeStub {
     link.deadline = performance.now() + attemptTime; // a busy node may have taken most of it for the upgrade
     link.features = readFeatures(json, link.socket.supervised);
     link.questions.setEntries(entries);
+    this.topics = link.features.topics;
     this.monitor.progress.marks = !!link.features.marks;
     this.#silence = Number(silence) || 0;
     this.#limitOpening(link);
@@ -415,6 +418,8 @@ export class NodeStub {
 
   #attach(link: Link): void {
     this.relay!.attach(link);
+    const { topics, topicsPrekey } = link.features;
+    if (topics) this.relay!.learn?.(topics.slice(0, topics.lastIndexOf("/")), topicsPrekey);
     this.monitor.startMeter();
   }
 

@@ -15,6 +15,7 @@ import { type Job, readJob, toDelivered } from "./delivered.ts";
 import type { CloseOptions, ConsumeOptions, Handler } from "./destinations.ts";
 import { type Grant, Lease } from "./lease.ts";
 import { Losses } from "./losses.ts";
+import { PlaceTracker } from "./place.ts";
 import { Prefetch } from "./prefetch.ts";
 import { selectorOf } from "./properties.ts";
 import { Renewals } from "./renewals.ts";
@@ -22,6 +23,7 @@ import { type Head, line, type Requests, retryDelay } from "./requests.ts";
 import { ReturnedGroups } from "./returned-groups.ts";
 import { type SavedDeliveries, SeenDeliveries } from "./seen-deliveries.ts";
 import { TopicFeed } from "./topic-feed.ts";
+import type { TopicServices } from "./topic-services.ts";
 
 const closeWait = 5000;
 // The time beyond its lease after which the node has probably given up a consumer.
@@ -55,7 +57,7 @@ export class QueueConsumer {
   /** Resolves when the consumer is closed and its handlers have finished, or it has failed to start. */
   readonly released = deferred();
   readonly #port: Port;
-  readonly #requests: Requests;
+  readonly #owner: Requests;
   readonly #at: string;
   readonly #handler: Handler;
   readonly #durable: string | undefined;
@@ -67,6 +69,7 @@ export class QueueConsumer {
   readonly #renewals: Renewals;
   readonly #prefetched = new KeyedQueue<Prefetched>(({ job }) => job.group || job);
   readonly #feed: TopicFeed;
+  readonly #place = new PlaceTracker();
   readonly #returns = new ReturnedGroups();
   readonly #handling = new Set<number>();
   // The begun deliveries whose results the node may lack.
@@ -79,6 +82,10 @@ export class QueueConsumer {
   readonly #losses: Losses;
   readonly #prefetch: Prefetch;
   readonly #holdUp: HoldUpMonitor;
+  // Where the latest consume request went.
+  #requests: Requests;
+  // Unset once it has asked the queue owner, which would go on serving it.
+  #topics: TopicServices | undefined;
   #workers = 0;
   // The unfinished deliveries that the session has acknowledged.
   #acknowledged = 0;
@@ -94,6 +101,7 @@ export class QueueConsumer {
   constructor(
     port: Port,
     requests: Requests,
+    topics: TopicServices,
     at: string,
     handler: Handler,
     options: ConsumeOptions,
@@ -102,7 +110,9 @@ export class QueueConsumer {
     const { durable, priority, observe } = options;
     const selector = selectorOf(options);
     this.#port = port;
+    this.#owner = requests;
     this.#requests = requests;
+    this.#topics = topics;
     this.#at = at;
     this.#handler = inCurrentZone(handler);
     this.#durable = durable;
@@ -117,6 +127,9 @@ export class QueueConsumer {
     const concurrency = Math.min(this.#concurrency, maxCredit);
     const credit = options.credit ?? (concurrency > defaultCredit ? concurrency : undefined);
     const receipts = !this.#leased && concurrency === 1;
+    // The next instance of a Durable Object continues a consumer that the node has parked.
+    const resumable = receipts && !observe && !slot && at.startsWith("topic:///");
+    if (slot) requests.holdsResources = true;
     const terms = JSON.stringify([at, credit, concurrency, priority, selector]);
     const saved = slot && this.#takeSaved(slot, terms);
     const to = saved?.to ?? requests.newAddress();
@@ -132,8 +145,10 @@ export class QueueConsumer {
       busy: () => this.#handling.size >= this.#concurrency,
       giveBack: (epoch, through) => void requests.notify({ do: "return", to, epoch, through, running: this.running }),
     });
-    this.#lease = new Lease(port, () => {
-      const head = {
+    const request = (): Head => {
+      const socket = receipts ? port.feedMode?.() : undefined;
+      const { place } = this.#place;
+      return {
         do: selector ? "consume2" : "consume",
         at,
         to,
@@ -149,7 +164,10 @@ export class QueueConsumer {
         marks: true,
         skipsExpired: true,
         receipts,
-        socket: receipts ? port.feedMode?.() : undefined,
+        socket,
+        positions: (resumable && !!(socket ?? place)) || undefined,
+        place,
+        revision: place && this.#losses.answered,
         progress: this.#feed.items.stream ? this.#feed.disclose() : undefined,
         epoch: this.#leased ? this.#lease.epoch : undefined,
         running: this.#leased ? this.running : undefined,
@@ -157,8 +175,8 @@ export class QueueConsumer {
         notesRetained: slot ? true : undefined,
         retained: this.#wantsRetained || undefined,
       };
-      return requests.request(at, head, this.#withdrawal.signal).then((grant) => this.#takeGrant(grant));
-    });
+    };
+    this.#lease = new Lease(port, () => this.#attach(request));
     this.#endpoint = port.open(to, (message) => this.#receive(message));
     const holds = (): boolean => this.#leased && this.#workers > 0;
     this.#renewals = new Renewals(port, (anew) => this.#renew(anew), holds);
@@ -250,11 +268,39 @@ export class QueueConsumer {
     if (size > 0) throw new HyrouteError("expired", `${this.#at}: ${size} job(s) have not finished within ${wait} ms`);
   }
 
+  // Asks the runtime's own node for a consumer with positions, and the queue owner for any other.
+  async #attach(request: () => Head): Promise<Grant> {
+    for (;;) {
+      const head = request();
+      const service = (head["positions"] ? this.#topics?.find() : undefined) ?? this.#owner;
+      if (service === this.#owner) this.#topics = undefined;
+      this.#requests = service;
+      service.holdsResources = true;
+      try {
+        const moves = this.#topics?.moves;
+        return this.#takeGrant(await service.request(this.#at, { ...head, moves }, this.#withdrawal.signal));
+      } catch (error) {
+        const { reason } = error as HyrouteError;
+        if (reason === "forbidden") this.#place.ticket = undefined;
+        if (reason === "elsewhere" && this.#topics) this.#topics = undefined;
+        else if (!service.abandoned || this.#stopped) throw error;
+      }
+    }
+  }
+
+  // A service that the runtime has left needs no request.
+  async #ask(head: Head): Promise<void> {
+    const service = this.#requests;
+    await service.request(this.#at, head).catch((error) => {
+      if (!service.abandoned) throw error;
+    });
+  }
+
   async #requestClose(forget: boolean | undefined): Promise<void> {
     const [delivery] = this.#handling;
     const durable = forget ? this.#durable : undefined;
     const head = { do: "close", to: this.#endpoint.address, delivery, running: this.running, durable };
-    await this.#requests.request(this.#at, head).finally(() => this.#release());
+    await this.#ask(head).finally(() => this.#release());
   }
 
   // Tells those who wait for a stopped consumer.
@@ -323,7 +369,7 @@ export class QueueConsumer {
       this.#noteLoss(next.job);
       const unsure = next.job.expires && this.#lease.clock.needsReading(next.job, this.#port.now());
       if (unsure) await this.#renew();
-      let ours = !this.#returns.skips(next.job) && this.#isOurs(next, 0);
+      let ours = this.#place.begin(next.job) && !this.#returns.skips(next.job) && this.#isOurs(next, 0);
       for (let confirmed = 0; ours === undefined; ours = this.#isOurs(next, confirmed)) {
         if (await this.#renew()) confirmed++;
         else if (!this.#stopped) await sleep(this.#port, retryDelay);
@@ -344,14 +390,17 @@ export class QueueConsumer {
 
   async #handle(job: Job): Promise<void> {
     const { delivery } = job;
-    if (job.expires && job.expires < this.#lease.clock.earliest(this.#port.now()))
+    if (job.expires && job.expires < this.#lease.clock.earliest(this.#port.now())) {
+      this.#place.handled(job);
       return void this.#requests.notify({ do: "return", to: this.#endpoint.address, delivery, expired: true });
+    }
     const handler = this.#handler;
     let outcome: { do: string; reason?: string; final?: true } = { do: "accept" };
     this.#handling.add(delivery);
     this.#unsettled.add(delivery);
     try {
       await this.#prefetch.run(job, () => handler(toDelivered(job)));
+      this.#place.handled(job);
     } catch (cause) {
       this.#returns.add(job);
       outcome = { do: "return", reason: reasonOf(cause), final: isPermanent(cause) || undefined };
@@ -385,12 +434,13 @@ export class QueueConsumer {
   // Waits until the node has taken a delivery back. Its receipt would otherwise accept it.
   async #awaitReturn(head: Head): Promise<void> {
     const pause = (): number | undefined => (this.#stopped ? undefined : retryDelay);
-    await retry(this.#port, () => this.#requests.request(this.#at, head), pause).catch(() => undefined);
+    await retry(this.#port, () => this.#ask(head), pause).catch(() => undefined);
   }
 
   #takeGrant(grant: Grant): Grant {
     const revision = grant.revision ?? (this.#leased ? 0 : (grant.epoch ?? 0)); // compat(0.6.0): the epoch
     this.#wantsRetained = false;
+    this.#place.answered(grant);
     this.#prefetch.patience = grant.patience ?? 0;
     this.#prefetch.watch();
     this.#losses.answer(revision, grant.missed);

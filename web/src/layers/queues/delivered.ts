@@ -1,6 +1,7 @@
 import { decode } from "../../base/cbor.ts";
 import { HyrouteError, messageOf } from "../../base/errors.ts";
 import type { Delivered, Properties, PropertyValue } from "./destinations.ts";
+import type { Place } from "./place.ts";
 import { readProperty } from "./properties.ts";
 
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
@@ -17,6 +18,10 @@ export interface Job extends Omit<Properties, "headers" | "ttl"> {
   leaseEnd?: number;
   /** Set if a loss precedes this delivery. */
   revision?: number;
+  /** In its topic's history, or 0. */
+  position?: number;
+  /** Set if this is no message. */
+  place?: Place;
   /** It has replaced or removed its topic's retained message. */
   retains?: boolean;
   /** The node's time from which no handler may get the message. */

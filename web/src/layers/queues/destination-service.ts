@@ -25,6 +25,7 @@ import {
 import { extendedFields, selectorOf } from "./properties.ts";
 import { type Head, line, Requests, retryDelay } from "./requests.ts";
 import { SendOrder } from "./send-order.ts";
+import { TopicServices } from "./topic-services.ts";
 
 // Within the default deadline of the messages that wait for the next object of that name.
 const destroyedJobTime = 25_000;
@@ -62,19 +63,20 @@ export interface Outgoing extends Body {
 export class DestinationService implements Layer {
   readonly #port: Port;
   readonly #requests: Requests;
+  readonly #topics: TopicServices;
   readonly #consumers = new Set<QueueConsumer>();
   readonly #order = new Sequencer();
   // The sends that are under way, or that wait for a Blob.
   readonly #sending = new Set<Outgoing>();
   readonly #sends: SendOrder;
   #answers: Answers | undefined;
-  #holdsResources = false;
   // Why no more calls are taken. Sends that were taken go on until the requests end.
   #closed: HyrouteError | undefined;
 
   constructor(port: Port) {
     this.#port = port;
     this.#requests = new Requests(port);
+    this.#topics = new TopicServices(port, this.#requests);
     this.#sends = new SendOrder(port.self().run, () => sleep(port, retryDelay));
     port.watch((change) => {
       // The node would otherwise keep the subscriptions of a closed tab, as it does through an outage.
@@ -180,8 +182,7 @@ export class DestinationService implements Layer {
     const waits = !port.self().final || this.#loggingIn;
     if (waits && !port.node().opening) await this.#ready(at);
     if (this.#closed) throw this.#closed;
-    this.#holdsResources = true;
-    const consumer = new QueueConsumer(port, this.#requests, at, handler, options, slot);
+    const consumer = new QueueConsumer(port, this.#requests, this.#topics, at, handler, options, slot);
     this.#consumers.add(consumer);
     void consumer.released.promise.then(() => this.#consumers.delete(consumer));
     if (slot?.saved) await consumer.resume(slot.intact());
@@ -205,7 +206,7 @@ export class DestinationService implements Layer {
 
   async #createTemporary(slot: Slot<string> | undefined): Promise<string> {
     if (this.#loggingIn) await this.#ready("temporary queue");
-    this.#holdsResources = true;
+    this.#requests.holdsResources = true;
     const head = { do: "temporary", at: "anycast", life: runOf(this.#port) };
     const at = slot?.saved ?? (await this.#requests.request("temporary queue", head)).at;
     slot?.fill({
@@ -246,8 +247,9 @@ export class DestinationService implements Layer {
   /** Releases consumers and temporary queues on the node. */
   leave(): Promise<unknown> | undefined {
     const { connected, opening } = this.#port.node();
-    if (!this.#holdsResources || (!connected && !opening)) return undefined;
-    return this.#requests.once(this.#leaveRequest);
+    const holders = this.#holders;
+    if (holders.length === 0 || (!connected && !opening)) return undefined;
+    return Promise.all(holders.map((service) => service.once(this.#leaveRequest)));
   }
 
   stop(error: HyrouteError): void {
@@ -259,8 +261,12 @@ export class DestinationService implements Layer {
 
   // It asks for no answer, which would reach the next page if that keeps the session.
   #leaveWithPage(): void {
-    if (!this.#holdsResources || !this.#port.node().connected) return;
-    this.#requests.notifyOnce(this.#leaveRequest).catch(() => undefined);
+    if (!this.#port.node().connected) return;
+    for (const service of this.#holders) service.notifyOnce(this.#leaveRequest).catch(() => undefined);
+  }
+
+  get #holders(): Requests[] {
+    return [this.#requests, this.#topics.used].filter((service): service is Requests => !!service?.holdsResources);
   }
 
   get #leaveRequest(): Head {

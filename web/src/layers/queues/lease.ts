@@ -22,6 +22,10 @@ export interface Grant {
   missed?: boolean;
   /** The node lets a closed consumer keep all running jobs. */
   keepsJobs?: boolean;
+  /** The history and position at which a plain subscription has begun. */
+  position?: number[] | undefined;
+  /** The ticket of that place. */
+  next?: string | undefined;
 }
 
 /**

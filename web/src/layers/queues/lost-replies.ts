@@ -33,6 +33,7 @@ interface Wait {
  */
 export class LostReplies {
   readonly #port: Port;
+  readonly #stopWatching: () => void;
   // Keeps the order of requests and probes.
   readonly #route: Pick<Port, "request">;
   readonly #probe: () => Outgoing;
@@ -46,7 +47,7 @@ export class LostReplies {
     this.#port = port;
     this.#route = route;
     this.#probe = probe;
-    port.watch((change) => {
+    this.#stopWatching = port.watch((change) => {
       if (change !== "up" && change !== "recheck") return;
       for (const wait of this.#waiting.values()) wait.doubted = true;
     });
@@ -73,6 +74,12 @@ export class LostReplies {
       this.#remove(attempt);
       forget?.();
     }
+  }
+
+  /** Gives up all replies. No request may follow. */
+  stop(): void {
+    this.#stopWatching();
+    for (const attempt of this.#waiting.keys()) attempt.abort();
   }
 
   #remove(attempt: AbortController): void {

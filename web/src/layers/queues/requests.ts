@@ -47,20 +47,28 @@ interface Answer extends Page, Grant {
 
 /** Gets requests and notices to the node's queue and topic service, across its restarts. */
 export class Requests {
-  /** Why no more requests are made. Notices still are. */
-  ended: HyrouteError | undefined;
+  /** The service may have consumers or temporary queues of this run. */
+  holdsResources = false;
   /** The notices that are under way. */
-  readonly notices = new Set<Promise<unknown>>();
+  readonly notices: Set<Promise<unknown>>;
+  // Set if these requests go to one node's topic service.
+  readonly #owner: Requests | undefined;
+  readonly #service: string | undefined;
+  readonly #abandoned = new AbortController();
   readonly #port: Port;
   readonly #requests: LostReplies;
   // Sends may be large, so the other requests and the notices do not wait behind them.
   readonly #sends: LostReplies;
   #endpoint: Endpoint | undefined;
+  #ended: HyrouteError | undefined;
   #addresses = 0;
   #answered = false;
 
-  constructor(port: Port) {
+  constructor(port: Port, owner?: Requests, service?: string) {
     this.#port = port;
+    this.#owner = owner;
+    this.#service = service;
+    this.notices = owner?.notices ?? new Set();
     // An acknowledgement of nothing has no effect on any node.
     const probe = (): Outgoing => this.#message(line({ do: "accept" }));
     this.#requests = new LostReplies(port, port, probe);
@@ -68,7 +76,33 @@ export class Requests {
   }
 
   get service(): string {
-    return `hyperty://${this.#port.self().domain}/destinations`;
+    return this.#service ?? `hyperty://${this.#port.self().domain}/destinations`;
+  }
+
+  /** Why no more requests are made. Notices still are. */
+  get ended(): HyrouteError | undefined {
+    return this.#ended ?? this.#owner?.ended;
+  }
+
+  set ended(reason: HyrouteError | undefined) {
+    this.#ended = reason;
+  }
+
+  /** The runtime has left this topic service's node. */
+  get abandoned(): boolean {
+    return this.#abandoned.signal.aborted;
+  }
+
+  /** The requests to a node's topic service. */
+  at(service: string): Requests {
+    return new Requests(this.#port, this, service);
+  }
+
+  /** Ends the requests and notices to a topic service, whose node may be gone for good. */
+  abandon(): void {
+    this.#abandoned.abort();
+    this.#requests.stop();
+    this.#sends.stop();
   }
 
   /** An address for a consumer. */
@@ -89,7 +123,7 @@ export class Requests {
 
   /** Sends a request that needs no answer, and does not repeat it. */
   notifyOnce(head: Head): Promise<unknown> {
-    return this.#port.send(this.#message(line(head)));
+    return this.#port.send({ ...this.#message(line(head)), signal: this.#owner && this.#abandoned.signal });
   }
 
   /** Repeats a notice until the node has it: the node holds an unacknowledged message while this runtime lives. */
@@ -98,7 +132,7 @@ export class Requests {
     const notice = retry(
       this.#port,
       () => this.notifyOnce(head),
-      ({ code }) => (code === "superseded" ? undefined : retryDelay),
+      ({ code }) => (code === "superseded" || this.abandoned ? undefined : retryDelay),
     ).then(forget, forget);
     this.notices.add(notice);
     return notice;
@@ -114,6 +148,7 @@ export class Requests {
       const value = encode(maybe);
       try {
         if (this.ended) throw this.ended;
+        if (this.abandoned) throw rejection("session-reset", at, maybe);
         const message = { ...this.#message(value), deadline, fixed: isSend, signal };
         const reply = await (isSend ? this.#sends : this.#requests).request(at, message, place);
         this.#answered = true;
@@ -122,7 +157,7 @@ export class Requests {
         const error = this.#explain(at, head, cause as HyrouteError, maybe);
         const left = due - this.#port.now();
         // An attempt that fails this close to the deadline has failed because of it, and knows more about the cause.
-        if (!this.#mayPass(error, retries) || left < timerSlack) throw error;
+        if (!this.#mayPass(error, retries) || left < timerSlack || this.abandoned) throw error;
         maybe = error.maybe;
         if (left < retryDelay) {
           await sleep(this.#port, left);
@@ -170,6 +205,7 @@ export class Requests {
 
   // An address below the runtime URL proves to the node whose request this is.
   get #from(): string {
+    if (this.#owner) return this.#owner.#from;
     this.#endpoint ??= this.#port.open(`${this.#port.self().runtime}/destinations`);
     return this.#endpoint.address;
   }

@@ -56,8 +56,8 @@ export class TopicFeed {
     this.#arrived++;
     if (!onSocket) this.#owed = this.#arrived;
     this.#checkLater();
-    for (const { number, follows, head, body } of items)
-      this.#add({ ...head, epoch: this.items.owner, delivery: number, follows, receipt: true, body });
+    for (const { number, follows, position, head, body } of items)
+      this.#add({ ...head, epoch: this.items.owner, delivery: number, follows, position, receipt: true, body });
     await this.#drained;
     this.#done++;
     if (this.#done > this.#owed || !this.#handled) return;
