@@ -7,11 +7,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/hyroute/hyroute/bench/internal/parallel"
 )
 
 const (
 	defaultRoomSize = 4
-	parallelism     = 64 // of arrivals and of publishers
 	roundLimit      = 90 * time.Second
 )
 
@@ -108,7 +109,7 @@ func (c *crowd) count(matches func(*receiver) bool) (n int) {
 // send begins a round.
 func (c *crowd) send() error {
 	c.round++
-	return inParallel(len(c.senders), func(i int) error { return c.senders[i](strconv.FormatInt(c.round, 10)) })
+	return parallel.Each(len(c.senders), func(i int) error { return c.senders[i](strconv.FormatInt(c.round, 10)) })
 }
 
 // await waits until all receivers have the message of the current round.
@@ -124,29 +125,4 @@ func (c *crowd) await(limit time.Duration) error {
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-}
-
-// inParallel calls work for each number below count, until one call fails.
-func inParallel(count int, work func(int) error) error {
-	var next atomic.Int64
-	var failure atomic.Pointer[error]
-	var group sync.WaitGroup
-	for range parallelism {
-		group.Go(func() {
-			for failure.Load() == nil {
-				i := int(next.Add(1)) - 1
-				if i >= count {
-					return
-				}
-				if err := work(i); err != nil {
-					failure.CompareAndSwap(nil, &err)
-				}
-			}
-		})
-	}
-	group.Wait()
-	if err := failure.Load(); err != nil {
-		return *err
-	}
-	return nil
 }

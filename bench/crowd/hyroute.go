@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 
+	"github.com/hyroute/hyroute/bench/internal/parallel"
 	"github.com/hyroute/hyroute/host"
 )
 
@@ -21,7 +22,7 @@ func connectToHyroute(ctx context.Context, c *crowd) error {
 	if err != nil {
 		return err
 	}
-	return inParallel(c.clients, func(i int) error {
+	return parallel.Each(c.clients, func(i int) error {
 		runtime, err := host.Connect(ctx, url(i), host.Options{NoDirect: true, Dial: c.sockets.dial})
 		if err != nil {
 			return err
