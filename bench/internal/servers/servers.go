@@ -12,7 +12,7 @@ import (
 // A Server is a running broker, with the address of each protocol that it serves.
 type Server struct {
 	process.Process
-	MQTT, STOMP, AMQP, NATS, HTTP string
+	MQTT, STOMP, AMQP, NATS, HTTP, Redis string
 }
 
 // FreeAddresses returns n distinct unused loopback addresses.
@@ -83,6 +83,36 @@ func Centrifugo(binary, settings string) (*Server, error) {
 	s := &Server{HTTP: at[0], Process: process.Process{
 		Args:  []string{binary, "--config", "config.json"},
 		Files: map[string]string{"config.json": config},
+		Ports: at,
+	}}
+	return s, s.Start()
+}
+
+// NATS starts a NATS server with JetStream, as a process of its own.
+func NATS(binary string) (*Server, error) {
+	binary, err := filepath.Abs(binary)
+	if err != nil {
+		return nil, err
+	}
+	at, err := FreeAddresses(1)
+	if err != nil {
+		return nil, err
+	}
+	s := &Server{NATS: at[0], Process: process.Process{
+		Args:  []string{binary, "--addr", "127.0.0.1", "--port", Port(at[0]), "--jetstream", "--store_dir", "data"},
+		Ports: at,
+	}}
+	return s, s.Start()
+}
+
+// Redis starts the redis-server on the PATH, which stores nothing on disk.
+func Redis() (*Server, error) {
+	at, err := FreeAddresses(1)
+	if err != nil {
+		return nil, err
+	}
+	s := &Server{Redis: at[0], Process: process.Process{
+		Args:  []string{"redis-server", "--bind", "127.0.0.1", "--port", Port(at[0]), "--save", ""},
 		Ports: at,
 	}}
 	return s, s.Start()
