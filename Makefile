@@ -15,6 +15,7 @@ endif
 
 STATICCHECK := bin/staticcheck-v0.8.2
 ACTIONLINT := bin/actionlint-v1.7.12
+CENTRIFUGO := bin/centrifugo-v6.9.1
 PYTHON_TOOLS := bin/python-tools/bin
 LISTEN ?= localhost:8080
 DATA ?= data/node
@@ -279,8 +280,16 @@ idle-%:
 
 ## Benchmarks
 
-bench: ## run benchmarks; BENCH=p2p, door, machine, edge, yjs, requests, stores, destinations or node (see bench/README.md)
+bench: ## run benchmarks; BENCH=p2p, door, machine, edge, yjs, requests, stores, spread, destinations or node (see bench/README.md)
 	@bench/run
+
+bin/centrifugo: $(CENTRIFUGO)
+	ln -sf $(<F) $@
+
+$(CENTRIFUGO):
+	rm -f bin/centrifugo
+	GOBIN="$(CURDIR)/bin" go install github.com/centrifugal/centrifugo/v6@$(CENTRIFUGO:bin/centrifugo-%=%)
+	mv bin/centrifugo $@
 
 bench/dist/.built: bench/$(installed) web/dist/.built $(call sources,bench,-name '*.js' -o -name '*.mjs')
 	cd bench && npm run --silent build
