@@ -43,14 +43,16 @@ func (o *Owner) Open(r Request) (*Subscription, error) {
 	s := &Subscription{Hold: hold, consumer: r.Consumer}
 	s.History, s.Secret = hold.History()
 	s.Terms = terms{Serial: rand.Uint64(), Start: hold.Position(), Issued: time.Now().UnixMilli()}
-	if serial, resumed := o.resume(s, &r); resumed {
-		s.Resumed = true
-		s.Terms.Serial = serial
-		s.Terms.Start = r.Place.After
+	if earlier, genuine := termsOf(s, &r); genuine {
+		s.Resumed = o.resume(hold, earlier, &r)
+		hold.Pin(earlier.Serial, 0, broker.Absence{})
+		if s.Resumed {
+			s.Terms.Serial = earlier.Serial
+			s.Terms.Start = r.Place.After
+		}
 	}
 	hold.MoveTo(s.Terms.Start)
 	serial := s.Terms.Serial
-	hold.Pin(serial, 0, broker.Absence{})
 	s.end = func(absence broker.Absence) {
 		hold.Pin(serial, hold.Position(), absence)
 		hold.Release()
@@ -61,22 +63,26 @@ func (o *Owner) Open(r Request) (*Subscription, error) {
 
 func (o *Owner) void(serial uint64) { o.voided.add(serial, Expiry(o.Resolver)+longestLag) }
 
-// resume reports whether the subscriber may continue at its place, and the history has all that it has missed.
-func (o *Owner) resume(s *Subscription, r *Request) (serial uint64, resumed bool) {
+// termsOf reads the ticket of a request, if that was issued to its subscriber for this history.
+func termsOf(s *Subscription, r *Request) (t terms, genuine bool) {
 	if r.Place == nil || r.Place.History != s.History {
-		return 0, false
+		return t, false
 	}
-	t, genuine := readTicket(r.Place.Ticket, s.Secret, r.Consumer, r.Standing)
-	if !genuine || r.Place.After < t.Start || o.voided.has(t.Serial) || o.outlivedToken(t) {
-		return 0, false
+	return readTicket(r.Place.Ticket, s.Secret, r.Consumer, r.Standing)
+}
+
+// resume reports whether the subscriber may continue at its place, and the history has all that it has missed.
+func (o *Owner) resume(hold *broker.Hold, t terms, r *Request) bool {
+	if r.Place.After < t.Start || o.voided.has(t.Serial) || o.outlivedToken(t) {
+		return false
 	}
-	published, complete := s.Hold.Rewind(r.Place.After)
+	published, complete := hold.Rewind(r.Place.After)
 	if !complete {
-		return 0, false
+		return false
 	}
 	// Going back at least one absence hides from a subscriber without the permission whether anything was published.
 	since := min(published.UnixMilli(), time.Now().Add(-Expiry(o.Resolver)).UnixMilli())
-	return t.Serial, o.permittedSince(time.UnixMilli(max(since, t.Issued)), r)
+	return o.permittedSince(time.UnixMilli(max(since, t.Issued)), r)
 }
 
 // outlivedToken reports whether more than an absence has passed since the token of a ticket expired.
