@@ -38,28 +38,40 @@ type subscriber struct {
 	router   *testbed.Router
 	warnings atomic.Int64
 	slow     atomic.Bool
+	first    int // the first message that was published after it had subscribed
 
 	mu     sync.Mutex
 	got    map[int]bool
 	last   map[string]int // by group
 	failed map[int]bool
+	motto  string // the latest retained message
 }
 
+// wants reports whether a message is meant for the subscriber. The selector takes one in three.
+func (s *subscriber) wants(n int) bool { return n >= s.first && (s.options.Selector == "" || n%3 == 0) }
+
 // handle fails once for some messages of groups. It checks that each group, and all without one, are in order.
-func (s *subscriber) handle(t *testing.T, m *host.Delivered) error {
+func (s *subscriber) handle(a *audience, m *host.Delivered) error {
 	for s.slow.Load() {
 		time.Sleep(time.Second)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	n, _ := strconv.Atoi(strings.TrimSpace(m.Text()))
+	n, err := strconv.Atoi(strings.TrimSpace(m.Text()))
+	if err != nil {
+		s.motto = m.Text()
+		return nil
+	}
+	if _, secret := a.secrets.Load(n); secret || !s.wants(n) {
+		a.t.Errorf("%+v got message %d, which was not meant for it", s.options, n)
+	}
 	if m.Group != "" && n%17 == 0 && !s.failed[n] {
 		s.failed[n] = true
 		return errors.New("try again")
 	}
 	ordered := m.Group != "" || s.options.Concurrency == 0
 	if s.options.Durable == "" && (s.got[n] || ordered && n < s.last[m.Group]) {
-		t.Errorf("%+v got message %d after %d", s.options, n, s.last[m.Group])
+		a.t.Errorf("%+v got message %d after %d", s.options, n, s.last[m.Group])
 	}
 	s.got[n] = true
 	s.last[m.Group] = n
@@ -72,6 +84,12 @@ func (s *subscriber) has(n int) bool {
 	return s.got[n]
 }
 
+func (s *subscriber) latestMotto() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.motto
+}
+
 // An audience is a node with a publisher and all kinds of subscriber.
 type audience struct {
 	t         *testing.T
@@ -81,10 +99,14 @@ type audience struct {
 	publisher *host.Runtime
 	all       []*subscriber
 	next      int
+	secrets   sync.Map // its keys are the messages that no subscriber was permitted to read
+	motto     string   // the retained message
+	tokenLife time.Duration
 }
 
 // After each drawn fault, every subscriber has all messages or was told, and gets the next one. A fault that can lose
-// nothing causes no warning, and no plain subscriber gets a message twice or out of order.
+// nothing causes no warning, and no plain subscriber gets a message twice or out of order. None gets what was published
+// before it subscribed, or while it lacked the permission.
 func TestASubscriberMissesNothingOrIsTold(t *testing.T) {
 	tier.Integration(t)
 	for seed := range tier.EachSeed(12) {
@@ -106,22 +128,30 @@ func newAudience(t *testing.T, seed uint64) *audience {
 	a.node = bubble.Start(t, a.config)
 	sendAll := map[string]any{"pattern": "#", "send": true, "createAddress": true}
 	a.publisher = a.node.Connect(host.Options{TokenFunc: tokens("publisher", 48*time.Hour, sendAll)})
-	for i, options := range []host.ConsumeOptions{{}, {}, {Priority: 1}, {Concurrency: 3}, {Durable: "all"}, {Credit: 3}} {
-		s := &subscriber{options: options, router: a.node.StartRouter()}
-		s.got, s.failed, s.last = map[int]bool{}, map[int]bool{}, map[string]int{}
-		o := host.Options{TokenFunc: tokens(fmt.Sprint("user", i), []time.Duration{time.Hour, 2 * time.Minute}[seed%2])}
-		if options.Priority > 0 {
-			o.Policy = allowAll // as a released client, it takes no feed
-		}
-		setRoundTrip(s.router, time.Duration(a.random.IntN(60))*time.Millisecond)
-		s.runtime = a.node.ConnectThrough(s.router, o)
-		countEvents[host.Missed](t, s.runtime, &s.warnings)
-		handle := func(m *host.Delivered) error { return s.handle(t, m) }
-		_, err := s.runtime.Topic("news.#").Subscribe(t.Context(), handle, options)
-		testbed.Check(t, err)
-		a.all = append(a.all, s)
+	a.tokenLife = []time.Duration{time.Hour, 2 * time.Minute}[seed%2]
+	kinds := []host.ConsumeOptions{
+		{}, {}, {Priority: 1}, {Concurrency: 3}, {Durable: "all"}, {Credit: 3}, {Selector: "third = 0"},
+	}
+	for _, options := range kinds {
+		a.subscribe(options)
 	}
 	return a
+}
+
+func (a *audience) subscribe(options host.ConsumeOptions) {
+	s := &subscriber{options: options, router: a.node.StartRouter(), first: a.next}
+	s.got, s.failed, s.last = map[int]bool{}, map[int]bool{}, map[string]int{}
+	o := host.Options{TokenFunc: tokens(fmt.Sprint("user", len(a.all)), a.tokenLife)}
+	if options.Priority > 0 {
+		o.Policy = allowAll // as a released client, it takes no feed
+	}
+	setRoundTrip(s.router, time.Duration(a.random.IntN(60))*time.Millisecond)
+	s.runtime = a.node.ConnectThrough(s.router, o)
+	countEvents[host.Missed](a.t, s.runtime, &s.warnings)
+	handle := func(m *host.Delivered) error { return s.handle(a, m) }
+	_, err := s.runtime.Topic("news.#").Subscribe(a.t.Context(), handle, options)
+	testbed.Check(a.t, err)
+	a.all = append(a.all, s)
 }
 
 func tokens(user string, life time.Duration, rights ...any) func(context.Context) (string, error) {
@@ -149,14 +179,31 @@ func (a *audience) publish(topic string, count int, pause time.Duration) {
 			text += strings.Repeat(" ", a.random.IntN(150_000))
 		}
 		properties := host.Properties{Group: []string{"", "", "a", "b"}[a.random.IntN(4)]}
+		properties.Headers = map[string]string{"third": strconv.Itoa(a.next % 3)}
 		testbed.Check(a.t, a.publisher.Topic(topic).Publish(a.t.Context(), text, properties))
 		a.next++
 		time.Sleep(pause)
 	}
 }
 
+// retain replaces the retained message.
+func (a *audience) retain() {
+	a.motto = fmt.Sprint("motto ", a.random.Int())
+	properties := host.Properties{Retain: true, Headers: map[string]string{"third": "0"}}
+	testbed.Check(a.t, a.publisher.Topic("news.motto").Publish(a.t.Context(), a.motto, properties))
+}
+
+// publishSecrets takes the permission away for the time of two messages.
+func (a *audience) publishSecrets() {
+	a.permit([]string{"news.few", "other"}[a.random.IntN(2)])
+	a.secrets.Store(a.next, true)
+	a.secrets.Store(a.next+1, true)
+	a.publish("news.any", 2, time.Duration(a.random.IntN(2))*time.Second)
+	a.permit("news.#")
+}
+
 // outage keeps a subscriber offline for so many tens of seconds. It begins while messages are under way.
-func (a *audience) outage(s *subscriber, tens int) {
+func (a *audience) outage(s *subscriber, tens int, meanwhile ...func()) {
 	a.publish("news.any", a.random.IntN(20), 5*time.Millisecond)
 	s.router.PointAt(nowhere)
 	if a.random.IntN(2) == 0 {
@@ -164,7 +211,11 @@ func (a *audience) outage(s *subscriber, tens int) {
 	} else {
 		s.router.Forget()
 	}
-	a.publish("news.any", 2*tens, 5*time.Second)
+	a.publish("news.any", tens, 5*time.Second)
+	for _, act := range meanwhile {
+		act()
+	}
+	a.publish("news.any", tens, 5*time.Second)
 	s.router.PointAt(a.node.URL())
 }
 
@@ -192,11 +243,20 @@ func (a *audience) inject(fault string, victim *subscriber) (mayLose []*subscrib
 		a.publish("news.few", a.random.IntN(2*topicLimit), 100*time.Millisecond)
 		return []*subscriber{victim}
 	case "permission":
-		a.permit([]string{"news.few", "other"}[a.random.IntN(2)])
-		a.publish("news.any", 2, time.Duration(a.random.IntN(2))*time.Second)
-		a.permit("news.#")
+		a.publishSecrets()
 		return a.all
+	case "permission-offline":
+		a.outage(victim, a.random.IntN(8), a.publishSecrets)
+		return a.all
+	case "reload-offline":
+		a.outage(victim, a.random.IntN(8), func() { a.permit("news.#") })
+	case "retained-offline":
+		a.outage(victim, a.random.IntN(8), a.retain)
+	case "newcomer": // while the history has messages for the victim
+		a.retain()
+		a.outage(victim, a.random.IntN(8), func() { a.subscribe(host.ConsumeOptions{}) })
 	case "restart":
+		a.motto = ""
 		a.node.Close()
 		a.node = bubble.StartOn(a.t, a.node.Network, a.config)
 		return a.all
@@ -207,14 +267,15 @@ func (a *audience) inject(fault string, victim *subscriber) (mayLose []*subscrib
 func (a *audience) step() {
 	first := a.next
 	victim := a.all[a.random.IntN(len(a.all))]
-	faults := strings.Fields("none burst tunnel tunnel tunnel cut policy absence overflow permission restart")
+	faults := strings.Fields(`none burst tunnel tunnel tunnel cut policy absence overflow permission restart
+		permission-offline reload-offline retained-offline newcomer`)
 	fault := faults[a.random.IntN(len(faults))]
 	a.t.Logf("%s for %+v, from message %d", fault, victim.options, first)
 	mayLose := a.inject(fault, victim)
 	victim.slow.Store(false)
 	a.publish("news.any", a.random.IntN(5), 100*time.Millisecond)
 	time.Sleep(40 * time.Second)
-	a.publish("news.any", 1, time.Second)
+	a.publish("news.any", 3, time.Second)
 	for _, s := range a.all {
 		told := s.warnings.Swap(0) > 0
 		if told && !slices.Contains(mayLose, s) {
@@ -222,12 +283,15 @@ func (a *audience) step() {
 		}
 		var lacks []int
 		for n := first; n < a.next; n++ {
-			if !s.has(n) && (!told || n == a.next-1) {
+			if s.wants(n) && !s.has(n) && (!told || n >= a.next-3) {
 				lacks = append(lacks, n)
 			}
 		}
 		if lacks != nil {
 			a.t.Fatalf("%+v lacks the messages %v of %d; told: %v", s.options, lacks, a.next, told)
+		}
+		if got := s.latestMotto(); a.motto != "" && got != a.motto {
+			a.t.Fatalf("%+v has the retained message %q instead of %q", s.options, got, a.motto)
 		}
 	}
 }
