@@ -36,10 +36,9 @@ func takesPositions(r *request, from destinations.Resolution, scope *broker.Scop
 	plain := !isShared(from) && from.Host == "" && !from.Temporary && r.Durable == "" && r.Pull == nil
 	special := r.Observe || from.Parameters != "" || address.Hidden(from.Name)
 	whole := scope != nil && !scope.Narrowed
-	if s.isMirror() {
-		return able && plain && !special && whole && !destinations.RefusesWhenFull(s.Resolver, from.Name)
-	}
-	return able && plain && !special && (whole || r.Place != nil)
+	refuses := destinations.RefusesWhenFull(s.Resolver, from.Name) // one that is catching up could refuse nobody
+	continues := r.Place != nil && !s.isMirror()                   // a reload may have changed the last two
+	return able && plain && !special && (whole && !refuses || continues)
 }
 
 // openReading finds where a consumer with positions begins.
