@@ -65,7 +65,9 @@ func (f *failedMessages) add(d *Delivery) *deadLetter {
 		return nil
 	}
 	letter := &deadLetter{delivery: f.q.unacked.renew(d), from: f.q, to: to, reason: d.Reason()}
-	if _, full := f.parked[to]; full {
+	_, full := f.parked[to]
+	remote := f.q.resources.forwardLetter != nil // the caller must not wait for another node
+	if full || remote {
 		f.parkForRetry(letter)
 		return nil
 	}
