@@ -82,6 +82,9 @@ func (c *Cursor) Start(retained []*Message, revision uint64) {
 	c.CatchUp()
 }
 
+// AddRetained is Queue.Add, but skips a message that was retained after the subscription's start, which the history has.
+func (c *Cursor) AddRetained(m *Message, b Binding) { c.queue.addAsOf(c.hold.retainedVersion, m, b) }
+
 // FollowScope must be called whenever the subscriber's permissions may have changed. The history does not say what was
 // permitted when a message was published, so a subscription that is behind keeps the narrowest permissions.
 func (c *Cursor) FollowScope() {
@@ -262,8 +265,13 @@ func (c *Cursor) Told(through uint64) {
 	c.advance()
 }
 
-// Leave says that the subscription is about to end, and that its client may continue from the hold's position.
-func (c *Cursor) Leave() { c.leaving.Store(true) }
+// Leave says that the subscription is about to end, and that its client may continue from the hold's position. c
+// may be nil.
+func (c *Cursor) Leave() {
+	if c != nil {
+		c.leaving.Store(true)
+	}
+}
 
 // isLeaving reports whether Leave was called. c may be nil.
 func (c *Cursor) isLeaving() bool { return c != nil && c.leaving.Load() }

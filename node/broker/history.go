@@ -60,30 +60,52 @@ type Hold struct {
 	copy     func(position uint64, m *Message) // see CopyTo
 	lagging  func()                            // see Collect; guarded by the history's lock
 	mirrors  bool                              // it feeds a mirror, and keeps no message; guarded likewise
+
+	retainedVersion uint64 // of the retained messages at its first position
 }
 
 // HoldHistory returns a hold at the end of a filter's history, which it begins if necessary. b must be a Memory, or
 // embed one.
 func HoldHistory(b Broker, filter string, pattern bool, user string) (*Hold, error) {
-	ts := memoryOf(b).tables()
+	for {
+		h, err := openHistory(memoryOf(b).tables(), filter, pattern, user)
+		if err != nil {
+			return nil, err
+		}
+		hold := h.newHold() // this may wait for a large fan-out, so the broker's lock is not held
+		if hold != nil {
+			return hold, nil
+		}
+	}
+}
+
+func openHistory(ts *tables, filter string, pattern bool, user string) (*history, error) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	set := ts.index.open(filter, pattern, ts.syntax)
-	h := set.history
-	if h == nil {
-		h = &history{tables: ts, set: set, filter: Binding{Filter: filter, Pattern: pattern}, user: user}
-		if err := h.begin(); err != nil {
-			ts.index.closeIfUnused(set, filter)
-			return nil, err
-		}
+	if set.history != nil {
+		return set.history, nil
 	}
+	h := &history{tables: ts, set: set, filter: Binding{Filter: filter, Pattern: pattern}, user: user}
+	err := h.begin()
+	if err != nil {
+		ts.index.closeIfUnused(set, filter)
+	}
+	return h, err
+}
+
+// newHold returns nil if the history has been dropped.
+func (h *history) newHold() *Hold {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	hold := &Hold{history: h}
+	if h.dropped {
+		return nil
+	}
+	hold := &Hold{history: h, retainedVersion: h.tables.retained.currentVersion()}
 	hold.position.Store(h.head)
 	h.holds[hold] = struct{}{}
 	h.setAbandoned(false)
-	return hold, nil
+	return hold
 }
 
 // begin puts a new history into the index. The broker's lock is held.

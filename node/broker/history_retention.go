@@ -224,6 +224,7 @@ func (h *history) dropIfUnused() {
 	h.dropped = true
 	h.deactivate()
 	h.dropOldest(len(h.entries))
+	h.setAbandoned(true) // it may never have had a hold
 	h.grow(-h.fixedCost())
 	h.set.history = nil
 	ts.index.closeIfUnused(h.set, h.filter.Filter)

@@ -156,14 +156,11 @@ func (r *request) startConsumer(
 	if r.Pull != nil {
 		cons.session.pull.silence = r.service.afterSilence(r.runtime, pullTimeout, func() { cons.Ended(nil) })
 	}
-	if positioned {
-		cons.reading.start(r.Revision)
-	}
 	if !positioned || !cons.reading.subscription.Resumed {
 		cons.addRetained(from, binding) // after Consume: a queue without a consumer keeps no QoS 0 message
 	}
 	if positioned {
-		cons.reading.greet()
+		cons.reading.start(r.Revision)
 	}
 	c.lanes.take(r.service.Budget)
 	c.consumers[r.To] = cons
@@ -184,6 +181,9 @@ func abandon(cons *consumer, cause error) error {
 	r := cons.reading
 	if r == nil {
 		return cause
+	}
+	if r.subscription.Resumed { // the client will try again
+		r.leave(time.Now())
 	}
 	if cons.queue != nil {
 		cons.queue.Delete()
@@ -279,9 +279,13 @@ func (cons *consumer) addRetained(from destinations.Resolution, b broker.Binding
 	if cons.shared || from.Host != "" {
 		return
 	}
+	add := cons.queue.Add
+	if cons.reading != nil {
+		add = cons.reading.cursor.AddRetained
+	}
 	for _, m := range cons.service.Broker.Retained(b.Filter, b.Pattern) {
 		stored := *m
 		stored.Stored = true
-		cons.queue.Add(&stored, b)
+		add(&stored, b)
 	}
 }

@@ -35,10 +35,13 @@ func takesPositions(r *request, from destinations.Resolution, scope *broker.Scop
 	able := s.Topics != nil && len(s.feeds) > 0 && r.Positions && r.Receipts && r.Concurrency == 1
 	plain := !isShared(from) && from.Host == "" && !from.Temporary && r.Durable == "" && r.Pull == nil
 	special := r.Observe || from.Parameters != "" || address.Hidden(from.Name)
+	if !able || !plain || special {
+		return false
+	}
 	whole := scope != nil && !scope.Narrowed
 	refuses := destinations.RefusesWhenFull(s.Resolver, from.Name) // one that is catching up could refuse nobody
 	continues := r.Place != nil && !s.isMirror()                   // a reload may have changed the last two
-	return able && plain && !special && (whole && !refuses || continues)
+	return whole && !refuses || continues
 }
 
 // openReading finds where a consumer with positions begins.

@@ -37,25 +37,25 @@ type reading struct {
 	scheduled atomic.Bool   // update is in the task queue
 }
 
-// start follows the consumer's creation, and precedes its first credit. revision is the client's, if it continues.
-func (r *reading) start(revision uint64) {
-	cons := r.cons
-	if !r.subscription.Resumed {
-		revision = 0
+// start follows the consumer's creation, and precedes its first credit. known is the client's revision, or 0.
+func (r *reading) start(known uint64) {
+	var inherited uint64
+	if r.subscription.Resumed {
+		inherited = known
 	}
-	losses := broker.LossesOf(cons.source)
-	r.revision.Store(cmp.Or(revision, losses.Revision()))
-	r.cursor.Start(r.subscription.Retained, revision)
+	revision := cmp.Or(inherited, broker.ReachedRevision(r.cons.source))
+	r.revision.Store(revision)
+	r.cursor.Start(r.subscription.Retained, inherited)
 	r.subscription.Retained = nil
 	r.checkScope()
-}
 
-// greet puts the first place into the feed. It follows the retained messages into the subscription.
-func (r *reading) greet() {
 	_, retained := r.cursor.Settled()
 	r.first = r.place(r.subscription.Terms.Start, retained)
 	r.hasTicket.Store(r.first.Ticket != nil)
-	r.send(r.first, 0)
+	if known == 0 || known == revision {
+		revision = 0
+	}
+	r.send(r.first, revision) // the answer has the revision too, but the client may get only the place
 }
 
 // place has no ticket while retained messages are on their way, because they would not come again.
@@ -111,6 +111,9 @@ func (r *reading) scheduleUpdate() {
 func (r *reading) update(force bool) {
 	cons := r.cons
 	through, retained := r.cursor.Settled()
+	if r.subscription.Lost() { // that has settled messages which the client lacks
+		return
+	}
 	known := r.subscription.Hold.Position()
 	revision := broker.ReachedRevision(cons.source)
 	if broker.HasLossAhead(cons.source) { // a client that went on from behind the loss would never hear of it

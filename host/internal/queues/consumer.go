@@ -208,7 +208,7 @@ func (c *Consumer) consumeRequest(at address.Destination, o Options) request {
 		r.Place = c.feed.place.Place()
 		r.Positions = (r.Socket != "" || r.Place != nil) && !c.observe && !at.Temporary && at.Host == ""
 	}
-	if r.Place != nil {
+	if r.Positions {
 		r.Revision = c.revisions.latestAnswer()
 	}
 	if o.Selector != "" {

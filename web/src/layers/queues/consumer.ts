@@ -167,7 +167,7 @@ export class QueueConsumer {
         socket,
         positions: (resumable && !!(socket ?? place)) || undefined,
         place,
-        revision: place && this.#losses.answered,
+        revision: resumable ? this.#losses.answered : undefined,
         progress: this.#feed.items.stream ? this.#feed.disclose() : undefined,
         epoch: this.#leased ? this.#lease.epoch : undefined,
         running: this.#leased ? this.running : undefined,
