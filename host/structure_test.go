@@ -18,7 +18,7 @@ const modulePath = "github.com/hyroute/hyroute/"
 func TestLayersImportOnlyThePortAndWireFormats(t *testing.T) {
 	allowed := []string{
 		"host/internal/layer", "internal/feedwire", "internal/pacing", "internal/roomwire", "runtime/address",
-		"runtime/message", "internal/congestion", "internal/nonblocking", "host/internal/feed",
+		"runtime/message", "internal/congestion", "internal/nonblocking", "internal/positions", "host/internal/feed",
 	}
 	clock := regexp.MustCompile(`\btime\.(Now|Since|Until|After|AfterFunc|NewTimer|NewTicker|Tick|Sleep)\(`)
 	for _, name := range []string{"layer", "feed", "queues", "rooms", "rooms/stored", "streams"} {

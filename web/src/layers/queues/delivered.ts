@@ -1,10 +1,19 @@
 import { decode } from "../../base/cbor.ts";
 import { HyrouteError, messageOf } from "../../base/errors.ts";
 import type { Delivered, Properties, PropertyValue } from "./destinations.ts";
-import type { Place } from "./place.ts";
 import { readProperty } from "./properties.ts";
 
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+
+/** Where a plain subscription can continue. */
+export interface Place {
+  /** Identifies the series of positions. */
+  readonly history: number;
+  /** The client needs no message up to this position. */
+  readonly after: number;
+  /** Proves that it may read the later ones. */
+  readonly ticket?: string | undefined;
+}
 
 /** A delivery from a queue or topic as the node sends it. */
 export interface Job extends Omit<Properties, "headers" | "ttl"> {

@@ -1,18 +1,9 @@
 // Where a plain subscription can continue (docs/internals/positions.md). internal/positions has the same in Go.
-import type { Job } from "./delivered.ts";
+import type { Job, Place } from "./delivered.ts";
 import type { Grant } from "./lease.ts";
 
 // The gaps stay open for as long as a delayed message waits at the node.
 const maxRanges = 4096;
-
-export interface Place {
-  /** Identifies the series of positions. */
-  readonly history: number;
-  /** The client needs no message up to this position. */
-  readonly after: number;
-  /** Proves that it may read the later ones. */
-  readonly ticket?: string | undefined;
-}
 
 /** Follows what a subscriber has handled. */
 export class PlaceTracker {
