@@ -17,12 +17,23 @@ type revisions struct {
 	answered, marked uint64
 }
 
-// record stores a revision in one of the two fields, and reports whether it is new.
-func (r *revisions) record(field *uint64, revision uint64) bool {
+// answer records the revision of an answer, and reports whether it is new.
+func (r *revisions) answer(revision uint64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	isNew := revision != 0 && revision != r.answered && revision != r.marked
-	*field = revision
+	r.answered = revision
+	return isNew
+}
+
+// mark is answer for a delivery. One that repeats the answer may be older than the last mark, which therefore stays.
+func (r *revisions) mark(revision uint64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	isNew := revision != r.answered && revision != r.marked
+	if isNew {
+		r.marked = revision
+	}
 	return isNew
 }
 
@@ -39,7 +50,7 @@ func (c *Consumer) checkRevision(answer *message.DestinationAnswer) {
 		revision = answer.Epoch // compat(0.6.0)
 	}
 	term := c.lease.term.Load()
-	isNew := c.revisions.record(&c.revisions.answered, revision)
+	isNew := c.revisions.answer(revision)
 	switch {
 	case !isNew, term == nil && !answer.Missed:
 	case term == nil || term.epoch == answer.Epoch || c.shared:
@@ -59,7 +70,7 @@ func (c *Consumer) checkMark(head *message.DestinationDelivery) {
 	if head.Revision == 0 {
 		return
 	}
-	isNew := c.revisions.record(&c.revisions.marked, head.Revision)
+	isNew := c.revisions.mark(head.Revision)
 	if isNew {
 		c.warnOfLoss()
 	}

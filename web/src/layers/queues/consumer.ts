@@ -272,7 +272,7 @@ export class QueueConsumer {
   async #attach(request: () => Head): Promise<Grant> {
     for (;;) {
       const head = request();
-      const service = (head["positions"] ? this.#topics?.find() : undefined) ?? this.#owner;
+      const service = (head.positions ? this.#topics?.find() : undefined) ?? this.#owner;
       if (service === this.#owner) this.#topics = undefined;
       this.#requests = service;
       service.holdsResources = true;

@@ -23,7 +23,8 @@ export class Losses {
   /** Takes the revision of the delivery whose turn has come. */
   reach(revision = 0): void {
     this.#note(revision);
-    this.#marked = revision || this.#marked;
+    // A mark that repeats the answer may be older than the last one.
+    if (revision && revision !== this.answered) this.#marked = revision;
     this.warn();
   }
 
