@@ -1,0 +1,2 @@
+// Package spreadtest checks plain subscriptions in a cluster, where each subscriber's own node serves it.
+package spreadtest
