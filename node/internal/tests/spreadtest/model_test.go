@@ -113,7 +113,7 @@ func (w *world) populate() {
 		d := &device{name: fmt.Sprint("device ", i), node: i % clusterSize}
 		d.router = testbed.StartRouter(w.t, w.cluster.Nodes[d.node].URL())
 		d.client = connect(w.t, d.router.URL, host.Options{})
-		for _, f := range []filter{filters[i%len(filters)], filters[(i+2)%len(filters)]} {
+		for _, f := range []filter{filters[i], filters[(i+deviceCount)%len(filters)]} {
 			d.subscriptions = append(d.subscriptions, subscribe(w.t, d.client, f, w.publisher))
 		}
 		w.devices = append(w.devices, d)

@@ -3,7 +3,6 @@ package spreadtest
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 
@@ -17,12 +16,20 @@ type filter struct {
 	matches        func(n int) bool
 }
 
+// The devices share some of them. Each of the others has one subscriber, whose history only its absence keeps.
 var filters = []filter{
-	{name: "news.a", matches: func(n int) bool { return topicOf(n) == "news.a" }},
-	{name: "news.#", matches: func(n int) bool { return strings.HasPrefix(topicOf(n), "news.") }},
-	{name: "news.*", matches: func(n int) bool { return topicOf(n) == "news.a" || topicOf(n) == "news.b" }},
+	{name: retainedTopic, matches: isOn(retainedTopic)},
+	{name: "news.#", matches: isOn("news.a", "news.b", "news.b.deep")},
+	{name: "news.a", matches: isOn("news.a")},
 	{name: "other", selector: "even = true", matches: func(n int) bool { return topicOf(n) == "other" && isEven(n) }},
-	{name: retainedTopic, matches: func(n int) bool { return topicOf(n) == retainedTopic }},
+	{name: "news.b", matches: isOn("news.b")},
+	{name: "news.*", matches: isOn("news.a", "news.b")},
+	{name: "*.b.#", matches: isOn("news.b", "news.b.deep")},
+	{name: "news.b.deep", matches: isOn("news.b.deep")},
+}
+
+func isOn(names ...string) func(n int) bool {
+	return func(n int) bool { return slices.Contains(names, topicOf(n)) }
 }
 
 // A client is a runtime that notes its warnings of loss.
