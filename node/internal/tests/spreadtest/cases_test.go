@@ -61,6 +61,7 @@ func TestAtAnotherNodeThanTheOwner(t *testing.T) {
 		"a full subscription refuses publishers":     fillSubscription,
 		"a reload makes a topic refuse publishers":   tightenTopic,
 		"a large retained message arrives":           retainLargeMessage,
+		"a subscriber moves with a retained message": moveWithRetainedMessage,
 		"a permission is withdrawn":                  withdrawPermission,
 		"a permission is withdrawn during an outage": withdrawPermissionOffline,
 	} {
@@ -144,6 +145,39 @@ func retainLargeMessage(s *site) {
 	s.expectNoWarning("map")
 }
 
+// The first node never hears that the retained message is handled, so it may come again.
+func moveWithRetainedMessage(s *site) {
+	s.publish("score", "0:0", host.Properties{Retain: true})
+	got, handler := newInbox()
+	moved := make(chan struct{})
+	_, err := s.reader.Topic("score").Subscribe(s.Context(), func(d *host.Delivered) error {
+		select {
+		case <-moved:
+		case <-s.Context().Done():
+		}
+		return handler(d)
+	})
+	testbed.Check(s, err)
+	s.router.PointAt(ports.Reserve(s, 1)[0])
+	s.router.Cut()
+	s.publish("score", "foul")
+	s.other = (s.other + 1) % clusterSize
+	s.router.PointAt(s.cluster.Nodes[s.other].URL())
+	s.awaitConsumers(0, 1)
+	close(moved)
+	s.publish("score", "corner")
+	s.expect(got, "0:0")
+	next := s.next(got)
+	if next.Retain && next.Redelivered {
+		next = s.next(got)
+	}
+	if next.Text() != "foul" {
+		s.Fatalf("got %q instead of what was published during the move", next.Text())
+	}
+	s.expect(got, "corner")
+	s.expectNoWarning("score")
+}
+
 func withdrawPermission(s *site) {
 	got := s.subscribeToSecrets("secrets")
 	s.permit("nothing")
@@ -216,7 +250,9 @@ func (s *site) permit(pattern string) {
 func (s *site) connect() {
 	s.owner = s.cluster.Owner()
 	s.other = (s.owner + 1) % clusterSize
-	s.awaitConsumers(0, 0)
+	testbed.Eventually(s, "the previous case's consumers have ended", func() bool {
+		return s.metric(0, "consumers")+s.metric(1, "consumers")+s.metric(2, "consumers") == 0
+	})
 	s.router = testbed.StartRouter(s, s.cluster.Nodes[s.other].URL())
 	s.backend = connect(s.T, s.cluster.Nodes[s.owner].URL(), host.Options{Key: s.backendKey})
 	s.reader = connect(s.T, s.router.URL, host.Options{Key: s.readerKey})
@@ -255,19 +291,24 @@ func (s *site) subscribe(topic string) <-chan *host.Delivered {
 	return inbox
 }
 
-// expect checks the next message.
-func (s *site) expect(inbox <-chan *host.Delivered, text string) *host.Delivered {
+func (s *site) next(inbox <-chan *host.Delivered) *host.Delivered {
 	s.Helper()
 	select {
 	case d := <-inbox:
-		if d.Text() != text {
-			s.Fatalf("got %.20q, want %.20q", d.Text(), text)
-		}
 		return d
 	case <-time.After(timeouts.Short):
-		s.Fatalf("%.20q has not arrived", text)
+		s.Fatal("no message has arrived")
 		return nil
 	}
+}
+
+func (s *site) expect(inbox <-chan *host.Delivered, text string) *host.Delivered {
+	s.Helper()
+	d := s.next(inbox)
+	if d.Text() != text {
+		s.Fatalf("got %.20q, want %.20q", d.Text(), text)
+	}
+	return d
 }
 
 func (s *site) expectNoWarning(topic string) {

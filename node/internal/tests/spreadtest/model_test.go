@@ -118,6 +118,14 @@ func (w *world) populate() {
 		}
 		w.devices = append(w.devices, d)
 	}
+	w.awaitDevices()
+	for _, d := range w.devices {
+		for _, s := range d.subscriptions {
+			if first := s.received()[0]; first.retained != (s.name == retainedTopic) {
+				w.t.Errorf("%s, %s: the first message is %+v", d.name, s.name, first)
+			}
+		}
+	}
 }
 
 func (w *world) signals() []syscall.Signal {

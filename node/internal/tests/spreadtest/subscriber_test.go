@@ -137,14 +137,14 @@ func (s *subscription) judge(p *publisher, ownerChanges bool) (gaps, faults []st
 	for i, a := range s.received() {
 		// A subscription that is made anew begins with the retained message again.
 		mayRepeat := ownerChanges && (a.redelivered || a.retained && s.warnings() > 0)
+		// So does one that moves before its node has heard that the retained message is handled.
+		mayRepeat = mayRepeat || a.retained && a.redelivered
 		lacking := s.lastBefore(a.n, p)
 		switch {
 		case a.n < s.earliest || !s.matches(a.n):
 			faults = append(faults, fmt.Sprintf("got %d, and began at %d", a.n, s.earliest))
 		case a.n < previous || a.n == previous && !mayRepeat:
 			faults = append(faults, fmt.Sprintf("got %+v after %d", a, previous))
-		case i == 0 && s.name == retainedTopic && !a.retained:
-			gaps = append(gaps, "the retained message")
 		case lacking > previous && (i > 0 || lacking >= s.due):
 			gaps = append(gaps, fmt.Sprintf("between %d and %d", previous, a.n))
 		}
