@@ -62,6 +62,7 @@ func TestAtAnotherNodeThanTheOwner(t *testing.T) {
 		"a reload makes a topic refuse publishers":   tightenTopic,
 		"a large retained message arrives":           retainLargeMessage,
 		"a subscriber moves with a retained message": moveWithRetainedMessage,
+		"a subscriber moves with a large backlog":    moveWithBacklog,
 		"a permission is withdrawn":                  withdrawPermission,
 		"a permission is withdrawn during an outage": withdrawPermissionOffline,
 	} {
@@ -158,11 +159,9 @@ func moveWithRetainedMessage(s *site) {
 		return handler(d)
 	})
 	testbed.Check(s, err)
-	s.router.PointAt(ports.Reserve(s, 1)[0])
-	s.router.Cut()
+	s.goOffline()
 	s.publish("score", "foul")
-	s.other = (s.other + 1) % clusterSize
-	s.router.PointAt(s.cluster.Nodes[s.other].URL())
+	s.returnToThirdNode()
 	s.awaitConsumers(0, 1)
 	close(moved)
 	s.publish("score", "corner")
@@ -178,6 +177,23 @@ func moveWithRetainedMessage(s *site) {
 	s.expectNoWarning("score")
 }
 
+// The backlog needs several fetches, and exceeds the window of the link between the nodes.
+func moveWithBacklog(s *site) {
+	const count = 60
+	text := func(n int) string { return fmt.Sprint(n, strings.Repeat("x", 50<<10)) }
+	got := s.subscribe("photos")
+	s.goOffline()
+	for n := range count {
+		s.publish("photos", text(n))
+	}
+	s.returnToThirdNode()
+	for n := range count {
+		s.expect(got, text(n))
+	}
+	s.awaitConsumers(0, 1)
+	s.expectNoWarning("photos")
+}
+
 func withdrawPermission(s *site) {
 	got := s.subscribeToSecrets("secrets")
 	s.permit("nothing")
@@ -190,8 +206,7 @@ func withdrawPermission(s *site) {
 // No node serves the reader at that time, so only the past rules can tell.
 func withdrawPermissionOffline(s *site) {
 	got := s.subscribeToSecrets("plans")
-	s.router.PointAt(ports.Reserve(s, 1)[0])
-	s.router.Cut()
+	s.goOffline()
 	s.awaitConsumers(1, 0)
 	s.permit("nothing")
 	s.publish("plans", "meanwhile")
@@ -258,8 +273,19 @@ func (s *site) connect() {
 	s.reader = connect(s.T, s.router.URL, host.Options{Key: s.readerKey})
 }
 
+func (s *site) goOffline() {
+	s.router.PointAt(ports.Reserve(s, 1)[0])
+	s.router.Cut()
+}
+
+func (s *site) returnToThirdNode() {
+	s.other = (s.other + 1) % clusterSize
+	s.router.PointAt(s.cluster.Nodes[s.other].URL())
+}
+
 func (s *site) metric(node int, name string) int {
-	return testbed.Metrics(fmt.Sprint("http://", s.cluster.Nodes[node].Addr(server.Metrics), "/metrics"))["hyroute_"+name]
+	url := fmt.Sprint("http://", s.cluster.Nodes[node].Addr(server.Metrics), "/metrics")
+	return testbed.Metrics(url)["hyroute_"+name]
 }
 
 func (s *site) awaitConsumers(atOwner, atOther int) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hyroute/hyroute/internal/serving"
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/budget"
 )
 
@@ -12,6 +13,7 @@ import (
 const (
 	departedCost = 3 * serving.SessionCost
 	maxRouteCost = 1 << 10
+	runtimeCount = deviceCount + 1 + clusterSize + 1 // with the publisher and the queue service
 	// The nodes' own registry entries have numbers, whose length varies.
 	registrySlack = 64
 )
@@ -38,6 +40,9 @@ func (w *world) awaitMemory(before baseline) {
 		if now == nil {
 			return []string{fmt.Sprintf("node %d does not answer", node)}
 		}
+		if left := now["hyroute_consumers"] + now["hyroute_subscriptions"]; left > 0 {
+			wrong = append(wrong, fmt.Sprintf("node %d has %d consumers and subscriptions", node, left))
+		}
 		began := before.other
 		if now["hyroute_queue_owner"] == 1 {
 			began = before.owner
@@ -57,7 +62,11 @@ func isSettled(kind budget.Kind, grown int, now map[string]int) bool {
 	case budget.DepartedClients, budget.OfflineNames:
 		return true
 	case budget.Clients:
-		return grown >= 0 && grown <= usedBy(now, budget.DepartedClients)/departedCost*maxRouteCost
+		routes := usedBy(now, budget.DepartedClients) / departedCost
+		if !tier.IsLong() {
+			routes = runtimeCount // a node that a client has moved from keeps its routes for a minute
+		}
+		return grown >= 0 && grown <= routes*maxRouteCost
 	case budget.Registry:
 		return max(grown, -grown) <= registrySlack
 	}

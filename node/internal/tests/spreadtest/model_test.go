@@ -289,7 +289,8 @@ func (w *world) finish() {
 	for _, d := range w.devices {
 		for _, s := range d.subscriptions {
 			last := s.lastBefore(w.publisher.finished(), w.publisher)
-			testbed.Eventually(w.t, d.name+" has the last message of "+s.name, func() bool { return s.hasReached(last) })
+			what := fmt.Sprintf("%s has the last message of %s", d.name, s.name)
+			testbed.Eventually(w.t, what, func() bool { return s.hasReached(last) })
 			w.judge(d, s)
 		}
 		testbed.Check(w.t, d.Close())

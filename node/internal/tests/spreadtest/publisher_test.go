@@ -42,7 +42,8 @@ func startPublisher(t *testing.T, me *host.Runtime) *publisher {
 	t.Cleanup(p.stop)
 	running.Go(func() {
 		for n := 0; sleep.For(ctx, publishPause) == nil; n++ {
-			properties := host.Properties{Values: map[string]any{"even": isEven(n)}, Retain: topicOf(n) == retainedTopic}
+			properties := host.Properties{Values: map[string]any{"even": isEven(n)}}
+			properties.Retain = topicOf(n) == retainedTopic
 			err := me.Topic(topicOf(n)).Publish(t.Context(), n, properties)
 			p.mu.Lock()
 			p.outcomes = append(p.outcomes, err)
