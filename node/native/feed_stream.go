@@ -132,7 +132,8 @@ func (x *feedStream) Arrived(p *feed.Packet, reported bool) {
 	s := x.sender
 	last, _ := p.Content.(uint64)
 	s.arrived = max(s.arrived, last)
-	if reported {
+	greeted := s.reading != nil && last == s.epoch+1 // the first place alone is not worth a request
+	if reported || greeted {
 		s.advance(s.arrived)
 		s.grantLater()
 	}

@@ -56,6 +56,9 @@ func (f *topicFeed) handle(p *packet) {
 		isNew := c.seen.add(&head)
 		if isNew {
 			f.handleItem(&head, &item)
+		}
+		greets := item.Head.Place != nil && item.Number == p.Owner+1 // the node needs no word of its first place
+		if isNew && !greets {
 			f.progress.handled(item.Number)
 		}
 	}

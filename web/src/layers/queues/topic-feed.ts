@@ -69,8 +69,10 @@ export class TopicFeed {
   #add(job: Job): void {
     const { promise, resolve } = deferred();
     const isNew = this.#hooks.add(job, () => {
-      this.#handled = job.delivery;
       resolve();
+      // The node needs no word of its first place.
+      if (job.place && job.delivery - 1 === job.epoch) return;
+      this.#handled = job.delivery;
       if (this.#done >= this.#owed) return;
       this.#due = true;
       this.#checkLater();
