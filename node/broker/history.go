@@ -210,6 +210,28 @@ func (hold *Hold) Retained() []*Message {
 	return h.tables.retained.match(h.filter.Filter, h.filter.Pattern, h.tables.syntax)
 }
 
+// RetainedBefore returns copies of the retained messages that the history does not have after a position. They are
+// marked as repeated.
+func (hold *Hold) RetainedBefore(position uint64) (older []*Message) {
+	h := hold.history
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	replaced := map[string]bool{}
+	for later := max(position, h.before()) + 1; later <= h.head; later++ {
+		if m := h.entry(later).message; m.Retain {
+			replaced[m.To.Name] = true
+		}
+	}
+	for _, m := range h.tables.retained.match(h.filter.Filter, h.filter.Pattern, h.tables.syntax) {
+		if !replaced[m.To.Name] {
+			again := *m
+			again.Repeated = true
+			older = append(older, &again)
+		}
+	}
+	return older
+}
+
 // ReadBack returns the messages between two positions, newest first, until they exceed a size.
 func (hold *Hold) ReadBack(after, through uint64, bytes int) (newestFirst []*Message) {
 	h := hold.history

@@ -58,17 +58,18 @@ func (r *reading) start(known uint64) {
 	r.send(r.first, revision) // the answer has the revision too, but the client may get only the place
 }
 
-// place has no ticket while retained messages are on their way, because they would not come again.
+// place has a ticket that brings the retained messages again while they are on their way. The queue owner gives none
+// then, and parks the subscription instead, which repeats nothing.
 func (r *reading) place(after uint64, retained bool) positions.Place {
 	p := positions.Place{History: r.subscription.History, After: after}
 	r.ticketDue.Store(retained && !r.void)
-	if retained || r.void {
+	if retained && !r.cons.service.isMirror() || r.void {
 		return p
 	}
 	login := r.cons.client.login.Load()
 	r.standing = auth.StandingOf(login)
 	r.expires = login.Expires()
-	p.Ticket = r.subscription.Ticket(r.standing, r.expires)
+	p.Ticket = r.subscription.Ticket(r.standing, r.expires, retained)
 	r.stopRenewal()
 	if !r.expires.IsZero() {
 		r.renewal = time.AfterFunc(time.Until(r.expires), r.scheduleUpdate)

@@ -99,7 +99,7 @@ func (o *outlet) open(r *Request) (*opening, []*broker.Message) {
 	}
 	if s.Resumed {
 		s.End(o.owner.absence(fetchTime))
-		return &s.opening, nil
+		return &s.opening, s.Retained
 	}
 	retained := s.Hold.Retained()
 	s.Terms.Start = s.Hold.Position()

@@ -50,6 +50,9 @@ func (o *Owner) Open(r Request) (*Subscription, error) {
 			s.Terms.Serial = earlier.Serial
 			s.Terms.Start = r.Place.After
 		}
+		if s.Resumed && earlier.Owed {
+			s.Retained = hold.RetainedBefore(earlier.Start)
+		}
 	}
 	hold.MoveTo(s.Terms.Start)
 	serial := s.Terms.Serial

@@ -37,6 +37,7 @@ func publish(o *Owner) {
 
 // A subscriber has come after one message, and left before another. It returns with a request that is changed in one way.
 func TestOnlyItsOwnTicketLetsASubscriberContinue(t *testing.T) {
+	longAgo := time.Unix(1, 0)
 	changes := map[string]func(*Subscription, *Request){
 		"nothing":              func(*Subscription, *Request) {},
 		"an earlier position":  func(_ *Subscription, r *Request) { r.Place.After-- },
@@ -48,7 +49,7 @@ func TestOnlyItsOwnTicketLetsASubscriberContinue(t *testing.T) {
 		"no ticket":            func(_ *Subscription, r *Request) { r.Place.Ticket = nil },
 		"half of a ticket":     func(_ *Subscription, r *Request) { r.Place.Ticket = r.Place.Ticket[:9] },
 		"a voided ticket":      func(s *Subscription, _ *Request) { s.Void() },
-		"a token long expired": func(s *Subscription, r *Request) { r.Place.Ticket = s.Ticket("", time.Now().Add(-time.Hour)) },
+		"a token long expired": func(s *Subscription, r *Request) { r.Place.Ticket = s.Ticket("", longAgo, false) },
 		"a forged start": func(s *Subscription, r *Request) {
 			forged := terms{Serial: s.Terms.Serial, Issued: s.Terms.Issued}.sign(nil, r.Consumer, "")
 			signature := r.Place.Ticket[len(r.Place.Ticket)-signatureSize:]
@@ -63,7 +64,7 @@ func TestOnlyItsOwnTicketLetsASubscriberContinue(t *testing.T) {
 			publish(o)
 			r := Request{Filter: "news", Consumer: "ann"}
 			s := must(o.Open(r))
-			r.Place = &positions.Place{History: s.History, After: s.Terms.Start, Ticket: s.Ticket("", time.Time{})}
+			r.Place = &positions.Place{History: s.History, After: s.Terms.Start, Ticket: s.Ticket("", time.Time{}, false)}
 			s.End(o.absence(time.Minute))
 			publish(o)
 

@@ -31,7 +31,7 @@ type Request struct {
 // A Subscription is one subscriber's use of a history.
 type Subscription struct {
 	Hold     *broker.Hold      // at the position after which its messages begin
-	Retained []*broker.Message // those of the queue owner, if Hold is in a mirror
+	Retained []*broker.Message // those of the queue owner, if Hold is in a mirror or they are still owed
 	opening
 
 	consumer string
@@ -48,9 +48,11 @@ type opening struct {
 	Terms   terms  `json:"terms"`
 }
 
-// Ticket returns what the subscriber needs in order to continue. expires is that of its token, or zero.
-func (s *Subscription) Ticket(standing string, expires time.Time) []byte {
+// Ticket returns what the subscriber needs in order to continue. expires is that of its token, or zero. With owed,
+// it gets the retained messages again.
+func (s *Subscription) Ticket(standing string, expires time.Time, owed bool) []byte {
 	t := s.Terms
+	t.Owed = owed
 	if !expires.IsZero() {
 		t.Expires = expires.UnixMilli()
 	}

@@ -18,11 +18,12 @@ type terms struct {
 	Start   uint64 `json:"start"`  // the ticket covers the messages after this position
 	Issued  int64  `json:"issued"` // by the queue owner's clock
 	Expires int64  `json:"-"`      // when the subscriber's token does; 0 without one
+	Owed    bool   `json:"-"`      // the subscriber may lack retained messages
 }
 
 // sign returns a ticket that only this consumer can use, and only with this standing.
 func (t terms) sign(secret []byte, consumer, standing string) []byte {
-	content := journal.Encoder{}.Uint(t.Serial).Uint(t.Start).Int(t.Issued).Int(t.Expires)
+	content := journal.Encoder{}.Uint(t.Serial).Uint(t.Start).Int(t.Issued).Int(t.Expires).Flags(t.Owed)
 	mac := hmac.New(sha256.New, secret)
 	mac.Write(journal.Encoder{}.Bytes(content).Strings(consumer, standing))
 	return append(content, mac.Sum(nil)[:signatureSize]...)
@@ -34,6 +35,7 @@ func readTicket(ticket, secret []byte, consumer, standing string) (t terms, genu
 	t.Start = d.Uint()
 	t.Issued = d.Int()
 	t.Expires = d.Int()
+	d.Flags(&t.Owed)
 	return t, hmac.Equal(ticket, t.sign(secret, consumer, standing))
 }
 
