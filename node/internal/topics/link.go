@@ -13,12 +13,15 @@ import (
 
 // A link is a mirror's connection to one queue owner. Nothing is lost on it until it ends.
 type link struct {
-	mirror  *Mirror
-	peer    *mesh.Peer
-	number  uint64
-	ctx     context.Context
-	cancel  context.CancelFunc
-	applied int // bytes that the outlet has not been told of; only the inbox uses it
+	mirror *Mirror
+	peer   *mesh.Peer
+	number uint64
+	ctx    context.Context
+	cancel context.CancelFunc
+
+	// Only the inbox uses these.
+	applied int // bytes that the outlet has not been told of
+	offset  clockOffset
 
 	mu        sync.Mutex
 	lastCall  uint64
@@ -172,7 +175,7 @@ func (l *link) apply(batch []byte) {
 	if d.Uint() != l.number {
 		return
 	}
-	offset := clockOffset(d.Int())
+	l.offset.measure(time.UnixMilli(d.Int()))
 	var m *broker.Message
 	for d.More() && l.ctx.Err() == nil {
 		switch d.Uint() {
@@ -180,12 +183,12 @@ func (l *link) apply(batch []byte) {
 			l.join(d)
 		case messageRecord:
 			history := d.Uint()
-			m = readMessage(d, offset)
+			m = readMessage(d, l.offset)
 			l.append(history, m)
 		case againRecord:
 			l.append(d.Uint(), m)
 		case replyRecord:
-			l.takeReply(d, offset)
+			l.takeReply(d)
 		default:
 			l.cancel()
 		}
@@ -196,10 +199,6 @@ func (l *link) apply(batch []byte) {
 		l.applied = 0
 	}
 }
-
-// clockOffset returns how far this node's clock is ahead of the owner's, with the time that a batch has travelled. So
-// no message expires or is due too soon.
-func clockOffset(sentAt int64) time.Duration { return time.Since(time.UnixMilli(sentAt)) }
 
 func (l *link) join(d *journal.Decoder) {
 	history := d.Uint()
@@ -228,12 +227,12 @@ func (l *link) append(history uint64, m *broker.Message) {
 	}
 }
 
-func (l *link) takeReply(d *journal.Decoder, offset time.Duration) {
+func (l *link) takeReply(d *journal.Decoder) {
 	id := d.Uint()
 	var r result
 	d.Require(json.Unmarshal(d.Bytes(), &r.reply) == nil)
 	for range d.Count() {
-		r.messages = append(r.messages, readMessage(d, offset))
+		r.messages = append(r.messages, readMessage(d, l.offset))
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -189,7 +189,7 @@ func (o *outlet) fetch(f *fetch) []*broker.Message {
 // takeLetter stores a dead letter.
 func (o *outlet) takeLetter(letter []byte) reply {
 	d := journal.NewDecoder(letter)
-	m := readMessage(d, 0)
+	m := readMessage(d, clockOffset{})
 	err := d.Err()
 	if err == nil {
 		at := m.To

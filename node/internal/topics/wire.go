@@ -61,18 +61,35 @@ func appendMessage(e journal.Encoder, m *broker.Message) journal.Encoder {
 	return e.Flags(m.Repeated).Bytes(broker.Encoded{Message: m}.AppendTo(nil))
 }
 
-// readMessage moves the message's times to this node's clock, which is ahead of the sender's by offset.
-func readMessage(d *journal.Decoder, offset time.Duration) *broker.Message {
+// clockStep is the change of an offset that counts as a step of a clock, and not as a slow batch.
+const clockStep = 10 * time.Second
+
+// A clockOffset says how far this node's clock is ahead of the sender's. It includes the time that a batch has
+// travelled, so that no message expires or is due too soon.
+type clockOffset struct {
+	latest time.Duration
+	steady time.Duration // keeps delayed messages in order
+}
+
+func (o *clockOffset) measure(sentAt time.Time) {
+	o.latest = time.Since(sentAt)
+	if o.steady == 0 || (o.latest-o.steady).Abs() > clockStep {
+		o.steady = o.latest
+	}
+}
+
+// readMessage moves the message's times to this node's clock.
+func readMessage(d *journal.Decoder, offset clockOffset) *broker.Message {
 	m := &broker.Message{}
 	d.Flags(&m.Repeated)
 	fields := journal.NewDecoder(bytes.Clone(d.Bytes())) // the body must not keep its batch in memory
 	broker.Encoded{Message: m}.Decode(fields)
 	d.Require(fields.Err() == nil)
 	if !m.Expires.IsZero() {
-		m.Expires = time.Now().Add(time.Until(m.Expires) + offset)
+		m.Expires = time.Now().Add(time.Until(m.Expires) + offset.latest)
 	}
 	if m.DeliverAt != 0 {
-		m.DeliverAt += offset.Milliseconds()
+		m.DeliverAt += offset.steady.Milliseconds()
 	}
 	return m
 }
