@@ -15,7 +15,7 @@ import (
 const (
 	// maxRetained is the size of the retained messages beyond which the owner serves a subscriber itself. There, all
 	// subscribers share one copy.
-	maxRetained = 64 << 10
+	maxRetained = 16 << 10
 	fetchSize   = 512 << 10
 	// fetchTime is how long a mirror has to report that a subscriber who has returned needs older messages.
 	fetchTime = 30 * time.Second
