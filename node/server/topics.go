@@ -104,6 +104,8 @@ func (t *nodeTopics) addStats(total *broker.Stats) {
 		return
 	}
 	own := t.broker.Stats()
+	total.Queues += own.Queues
+	total.DeadLettered += own.DeadLettered
 	total.Bindings += own.Bindings
 	total.Consumers += own.Consumers
 	total.Waiting += own.Waiting

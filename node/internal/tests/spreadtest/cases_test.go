@@ -92,6 +92,9 @@ func rejectMessage(s *site) {
 	testbed.Eventually(s, "the reader's node has given up the message", func() bool {
 		return s.metric(s.other, "messages_waiting")+s.metric(s.other, "messages_unacknowledged") == 0
 	})
+	if count := s.metric(s.other, "messages_dead_lettered_total"); count != 1 {
+		s.Errorf("the reader's node counts %d dead letters", count)
+	}
 }
 
 func fillSubscription(s *site) {
