@@ -16,6 +16,7 @@ const catchUpStep = 256
 // would continue.
 type Cursor struct {
 	hold    *Hold
+	history *history // the hold's; each delivery would otherwise read one more cache line
 	queue   *queue
 	binding *activeBinding
 	behind  atomic.Bool // publishers pass the subscription over; changed under the history's lock
@@ -40,7 +41,7 @@ func (hold *Hold) Collect(subscription Queue, b Binding, lagging func()) (*Curso
 	h := hold.history
 	q := subscription.(*queue)
 	start := hold.Position()
-	c := &Cursor{hold: hold, queue: q, read: start, admitted: start, told: start}
+	c := &Cursor{hold: hold, history: h, queue: q, read: start, admitted: start, told: start}
 	c.behind.Store(true)
 	c.settled.Add(0, start)
 	q.mu.Lock()
@@ -88,7 +89,7 @@ func (c *Cursor) AddRetained(m *Message, b Binding) { c.queue.addAsOf(c.hold.ret
 // FollowScope must be called whenever the subscriber's permissions may have changed. The history does not say what was
 // permitted when a message was published, so a subscription that is behind keeps the narrowest permissions.
 func (c *Cursor) FollowScope() {
-	h := c.hold.history
+	h := c.history
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	scope := c.binding.scope()
@@ -110,7 +111,7 @@ func (c *Cursor) CatchUp() {
 
 // readSome reports whether it has stopped only to let publishers go on.
 func (c *Cursor) readSome() (more bool) {
-	h := c.hold.history
+	h := c.history
 	q := c.queue
 	match := &topicMatch{}
 	defer match.flush()
@@ -165,7 +166,7 @@ func (q *queue) load() (waiting, unsettled bool) {
 
 // replay offers the next entry. The history's lock is held.
 func (c *Cursor) replay(entry *historyEntry, match *topicMatch) error {
-	h := c.hold.history
+	h := c.history
 	for _, scope := range c.narrow {
 		if !scope.includes(topicOf(entry.message), h.tables.syntax) {
 			return nil
@@ -202,7 +203,7 @@ func (c *Cursor) admit(d *Delivery) {
 		c.retained++
 		return
 	}
-	d.position = c.hold.history.offering
+	d.position = c.history.offering
 	c.skipThrough(d.position - 1)
 	c.admitted = d.position
 }
@@ -241,7 +242,7 @@ func (c *Cursor) advance() {
 
 // Settled returns the position up to which the subscription needs no message, and whether it still has a retained one.
 func (c *Cursor) Settled() (through uint64, retained bool) {
-	h := c.hold.history
+	h := c.history
 	q := c.queue
 	h.mu.Lock()
 	defer h.mu.Unlock()
