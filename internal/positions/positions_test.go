@@ -55,11 +55,12 @@ func TestASubscriberContinuesAtItsFirstGapAndSkipsWhatItHasHandled(t *testing.T)
 }
 
 func TestAPlaceIsGivenUpWhenItCouldRepeatAMessage(t *testing.T) {
+	afterLoss := &message.DestinationDelivery{Epoch: 1, Revision: 5}
 	for name, spoil := range map[string]func(*Tracker){
 		"a refusal":                 (*Tracker).Refused,
 		"an answer without a place": func(tr *Tracker) { tr.Answered(&message.DestinationAnswer{Epoch: 2}) },
 		"a consumer without places": func(tr *Tracker) { tr.NoteEpoch(2) },
-		"a warning of a loss":       func(tr *Tracker) { tr.Begin(&message.DestinationDelivery{Epoch: 1, Revision: 5}, 20) },
+		"a warning of a loss":       func(tr *Tracker) { tr.Begin(afterLoss, 20) },
 		"too many gaps": func(tr *Tracker) {
 			for i := range uint64(maxRanges + 1) {
 				tr.Handled(12 + 2*i)

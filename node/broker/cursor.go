@@ -83,7 +83,7 @@ func (c *Cursor) Start(retained []*Message, revision uint64) {
 	c.CatchUp()
 }
 
-// AddRetained is Queue.Add, but skips a message that was retained after the subscription's start, which the history has.
+// AddRetained is Queue.Add, but skips what was retained after the subscription's start. The history has that.
 func (c *Cursor) AddRetained(m *Message, b Binding) { c.queue.addAsOf(c.hold.retainedVersion, m, b) }
 
 // FollowScope must be called whenever the subscriber's permissions may have changed. The history does not say what was

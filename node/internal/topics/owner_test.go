@@ -35,7 +35,7 @@ func publish(o *Owner) {
 	must(0, o.Broker.Send(topicOf("news"), &broker.Message{To: topicOf("news"), Body: []byte("x")}))
 }
 
-// A subscriber has come after one message, and left before another. It returns with a request that is changed in one way.
+// A subscriber has come after one message, and left before another. Its next request is changed in one way.
 func TestOnlyItsOwnTicketLetsASubscriberContinue(t *testing.T) {
 	longAgo := time.Unix(1, 0)
 	changes := map[string]func(*Subscription, *Request){
@@ -64,7 +64,8 @@ func TestOnlyItsOwnTicketLetsASubscriberContinue(t *testing.T) {
 			publish(o)
 			r := Request{Filter: "news", Consumer: "ann"}
 			s := must(o.Open(r))
-			r.Place = &positions.Place{History: s.History, After: s.Terms.Start, Ticket: s.Ticket("", time.Time{}, false)}
+			r.Place = &positions.Place{History: s.History, After: s.Terms.Start}
+			r.Place.Ticket = s.Ticket("", time.Time{}, false)
 			s.End(o.absence(time.Minute))
 			publish(o)
 
