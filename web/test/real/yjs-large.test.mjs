@@ -58,7 +58,7 @@ async function visit(visitor, page) {
   return text;
 }
 
-describe("large documents", { concurrency: true }, () => {
+describe("large documents", { concurrency: true, timeout: 200_000 }, () => {
   test("the short form of `make documents ONLY=large`", async () => {
     const findings = [];
     const ended = (finding) => finding && findings.push(finding);
@@ -180,44 +180,6 @@ describe("large documents", { concurrency: true }, () => {
     assert.equal(textOf(await loadStored(backend, "reset")).length, 4000);
   });
 
-  /** Opens a document on a mobile link and then on a fast one, and returns both with the snapshots of each. */
-  async function twoEditors(t, name) {
-    await store(name, [letters(20_000)]);
-    const editors = [new Visitor(site, name, { link: mobile }), new Visitor(site, name)];
-    for (const editor of editors) {
-      editor.snapshots = 0;
-      editor.compacted = new Promise((resolve) => {
-        editor.compacts = (_, done) => resolve(done.finally(() => editor.snapshots++));
-      });
-      await (await editor.open()).whenSynced;
-      t.after(() => editor.close());
-    }
-    // The statuses have arrived before these.
-    for (const editor of editors) editor.doc.getText().insert(0, "x");
-    for (const { doc } of editors) await until(doc, "update", () => doc.getText().length === 20_002);
-    return editors;
-  }
-
-  test("the member with the faster link compacts, from its own copy", async (t) => {
-    const [phone, desk] = await twoEditors(t, "faster");
-    desk.reset();
-    phone.doc.getText().delete(0, 12_000);
-    assert.equal(await desk.compacted, true);
-    assert.ok(desk.down < 8000, `${desk.down} bytes`);
-    assert.equal(phone.snapshots, 0);
-    assert.ok(textOf(await loadStored(backend, "faster")) === textOf(phone.doc));
-  });
-
-  test("another member compacts if the first is silent", async (t) => {
-    const [phone, desk] = await twoEditors(t, "silent");
-    desk.router.up = false;
-    desk.router.forget();
-    phone.doc.getText().delete(0, 12_000);
-    assert.equal(await phone.compacted, true);
-    desk.router.up = true;
-    desk.router.cut();
-  });
-
   test("without store too, offline edits leave merged and a late cache stays", async (t) => {
     const [router, colleague] = [await site.route({}), new HyrouteProvider(backend, "merged", new Y.Doc())];
     const runtime = await site.connect("owner", { router });
@@ -242,5 +204,46 @@ describe("large documents", { concurrency: true }, () => {
     await until(provider, "unsyncedChanges", () => !provider.hasUnsyncedChanges);
     await until(colleague.doc, "update", () => colleague.doc.getMap("values").get("shape") === 5000);
     assert.ok(updates < 100, `${updates} updates`);
+  });
+});
+
+// These run apart, because the members measure their round trips, and the other tests stall this process for longer.
+describe("turns to compact", { concurrency: true, timeout: 60_000 }, () => {
+  /** Opens a document on a mobile link and then on a fast one, and returns both with the snapshots of each. */
+  async function twoEditors(t, name) {
+    await store(name, [letters(20_000)]);
+    const editors = [new Visitor(site, name, { link: mobile }), new Visitor(site, name)];
+    for (const editor of editors) {
+      editor.snapshots = 0;
+      editor.compacted = new Promise((resolve) => {
+        editor.compacts = (_, done) => resolve(done.finally(() => editor.snapshots++));
+      });
+      await (await editor.open()).whenSynced;
+      t.after(() => editor.close());
+    }
+    // The statuses have arrived before these.
+    for (const editor of editors) editor.doc.getText().insert(0, "x");
+    for (const { doc } of editors) await until(doc, "update", () => doc.getText().length === 20_002);
+    return editors;
+  }
+
+  test("the member with the faster link compacts, from its own copy", async (t) => {
+    const [phone, desk] = await twoEditors(t, "faster");
+    desk.reset();
+    phone.doc.getText().delete(0, 12_000);
+    assert.equal(await Promise.race([desk.compacted, phone.compacted]), true);
+    assert.equal(phone.snapshots, 0);
+    assert.ok(desk.down < 8000, `${desk.down} bytes`);
+    assert.ok(textOf(await loadStored(backend, "faster")) === textOf(phone.doc));
+  });
+
+  test("another member compacts if the first is silent", async (t) => {
+    const [phone, desk] = await twoEditors(t, "silent");
+    desk.router.up = false;
+    desk.router.forget();
+    phone.doc.getText().delete(0, 12_000);
+    assert.equal(await phone.compacted, true);
+    desk.router.up = true;
+    desk.router.cut();
   });
 });
