@@ -22,11 +22,20 @@ const (
 type baseline struct{ owner, other map[string]int }
 
 func (w *world) measureMemory() baseline {
+	w.awaitMetrics(checkEntries) // a node can be ready before it has the others' entries
 	owner := w.cluster.Owner()
 	return baseline{
 		owner: testbed.Metrics(w.cluster.Nodes[owner].MetricsURL()),
 		other: testbed.Metrics(w.cluster.Nodes[(owner+1)%clusterSize].MetricsURL()),
 	}
+}
+
+// checkEntries expects those of each node's runtime, and that of the queue service.
+func checkEntries(node int, metrics map[string]int) (wrong []string) {
+	if entries := metrics["hyroute_registry_entries"]; entries != clusterSize+1 {
+		wrong = append(wrong, fmt.Sprintf("node %d has %d registry entries", node, entries))
+	}
+	return wrong
 }
 
 func usedBy(metrics map[string]int, kind budget.Kind) int {
@@ -52,6 +61,9 @@ func (w *world) awaitMemory(before baseline) {
 			if !isSettled(kind, grown, now) {
 				wrong = append(wrong, fmt.Sprintf("node %d has %d more bytes of %v", node, grown, kind))
 			}
+		}
+		if wrong != nil {
+			wrong = append(wrong, checkEntries(node, now)...)
 		}
 		return wrong
 	})
