@@ -78,11 +78,13 @@ test("a request that is made as soon as the restarted node is live waits for the
   const me = await open(t, running.url);
   await me.queue("restart").consume(echo);
   await me.queue("restart").request("before");
-  await running.stop();
-  const live = new Promise((resolve) =>
-    me.on("status", ({ kind, status }) => kind === "node" && status === "live" && resolve()),
-  );
-  const answer = live.then(() => me.queue("restart").request("at once"));
+  const untilLive = (wanted) =>
+    new Promise((resolve) =>
+      me.on("status", ({ kind, status }) => kind === "node" && (status === "live") === wanted && resolve()),
+    );
+  // A new listener gets the current status, which is still that of the old node until the runtime has noticed.
+  await Promise.all([untilLive(false), running.stop()]);
+  const answer = untilLive(true).then(() => me.queue("restart").request("at once"));
   running = await startNode(port);
   assert.equal((await answer).value, "at once");
 });
