@@ -108,7 +108,7 @@ func (r *request) startConsumer(
 	if !positioned && r.service.isMirror() {
 		return nil, topics.ErrElsewhere
 	}
-	lane, inLane := c.lanes.next()
+	lane := c.lanes.choose(r.To)
 	cons = &consumer{
 		service: r.service, client: c, to: r.To, lane: lane, at: from.Destination.String(), epoch: newEpoch(),
 		window: min(cmp.Or(max(r.Credit, 0), defaultWindow), maxWindow), guard: guard,
@@ -119,7 +119,7 @@ func (r *request) startConsumer(
 	cons.losses.cons = cons
 	cons.expiry.cons = cons
 	cons.expiry.enabled = r.SkipsExpired
-	cons.transit = transit{budget: r.service.Budget, ofTopic: cons.ofTopic, inLane: inLane}
+	cons.transit = transit{budget: r.service.Budget, ofTopic: cons.ofTopic, inLane: &c.lanes.inFlight[lane]}
 	if cons.release, err = r.login.Subscribe(c.subscriptions()); err != nil {
 		return nil, err
 	}
@@ -162,7 +162,7 @@ func (r *request) startConsumer(
 	if positioned {
 		cons.reading.start(r.Revision)
 	}
-	c.lanes.take(r.service.Budget)
+	c.lanes.take(lane, r.service.Budget)
 	c.consumers[r.To] = cons
 	if cons.hasJobs() {
 		r.service.lostJobs.resumeJobs(r, cons)

@@ -17,7 +17,7 @@ type consumer struct {
 	client  *client
 	to      string
 	address address.Address // to, parsed
-	lane    string
+	lane    int
 	at      string
 	guard   *destinations.Guard
 	queue   broker.Queue

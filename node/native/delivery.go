@@ -104,7 +104,7 @@ func (s *sessionSender) postWhenStored(value []byte, lazy bool, done func(error)
 func (s *sessionSender) post(value []byte, lazy bool, done func(error)) {
 	cons := s.cons
 	cons.service.runtime.Deliver(services.Delivery{
-		To: cons.address, Spelling: cons.to, Lane: cons.lane, Value: value, Lazy: lazy, Done: done,
+		To: cons.address, Spelling: cons.to, Lane: laneNames[cons.lane], Value: value, Lazy: lazy, Done: done,
 	})
 }
 

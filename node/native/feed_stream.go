@@ -120,7 +120,7 @@ func (x *feedStream) Post(p *feed.Packet, _ bool) {
 	s := x.sender
 	lane := ""
 	if p.Path == feed.OverBulkLane {
-		lane = s.lane
+		lane = laneNames[s.lane]
 	}
 	s.service.runtime.Deliver(services.Delivery{
 		To: s.address, Spelling: s.to, Lane: lane, Value: p.EncodeItems(s.epoch), Lazy: p.Lazy, Done: p.Finish,

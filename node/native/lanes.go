@@ -1,6 +1,7 @@
 package native
 
 import (
+	"path"
 	"strconv"
 	"sync/atomic"
 
@@ -12,39 +13,49 @@ import (
 // Further consumers share lanes, because each is a session, which takes memory on the node.
 const lanes = 8
 
-func laneName(index int) string { return "queue-" + strconv.Itoa(index) }
+var laneNames = Lanes()
 
 // Lanes returns the lanes whose sessions the service charges to the budget when it admits a consumer.
 func Lanes() []string {
 	names := make([]string, lanes)
 	for i := range names {
-		names[i] = laneName(i)
+		names[i] = "queue-" + strconv.Itoa(i)
 	}
 	return names
 }
 
-// clientLanes gives the consumers of a client their lanes in turn.
+// clientLanes spreads the consumers of a client over the lanes.
 type clientLanes struct {
-	begun    int                 // number of consumers started so far
+	begun    uint64 // number of consumers started so far
+	charged  [lanes]bool
 	inFlight [lanes]atomic.Int64 // bytes in each lane
 }
 
-// next returns the lane of the next consumer.
-func (l *clientLanes) next() (name string, inFlight *atomic.Int64) {
-	index := (l.begun + 1) % lanes
-	return laneName(index), &l.inFlight[index]
+// choose returns the lane of a new consumer. Runtimes number their consumers' addresses, so one that is made anew gets
+// the same lane, and cannot overtake the deliveries of its predecessor. Consumers without a number take turns.
+func (l *clientLanes) choose(to string) (lane int) {
+	number, err := strconv.ParseUint(path.Base(to), 10, 64)
+	if err != nil {
+		number = l.begun + 1
+	}
+	return int(number % lanes)
 }
 
-// take records that a consumer has started in the next lane. It charges the session of a new lane now, so that the
-// first delivery does not take memory that other clients have been given meanwhile.
-func (l *clientLanes) take(b *budget.Budget) {
-	if l.begun < lanes {
+// take records that a consumer has started in a lane. It charges the session of a new lane now, so that the first
+// delivery does not take memory that other clients have been given meanwhile.
+func (l *clientLanes) take(lane int, b *budget.Budget) {
+	if !l.charged[lane] {
 		b.Charge(budget.Clients, serving.SessionCost)
 	}
+	l.charged[lane] = true
 	l.begun++
 }
 
 func (l *clientLanes) release(b *budget.Budget) {
-	b.Release(budget.Clients, min(l.begun, lanes)*serving.SessionCost)
-	l.begun = 0
+	for _, charged := range l.charged {
+		if charged {
+			b.Release(budget.Clients, serving.SessionCost)
+		}
+	}
+	l.charged = [lanes]bool{}
 }

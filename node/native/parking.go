@@ -85,7 +85,7 @@ func (cons *consumer) unpark(login *auth.Login) (intact bool, err error) {
 	}
 	cons.parked.expiry.Stop()
 	cons.parked = nil
-	c.lanes.take(cons.service.Budget)
+	c.lanes.take(cons.lane, cons.service.Budget)
 	return true, nil
 }
 
