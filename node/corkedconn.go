@@ -79,7 +79,6 @@ func (o *corkedConn) Write(b []byte) (int, error) {
 const (
 	finalBit       = 0x80
 	continuation   = 0
-	finalBinary    = 0x82
 	finalClose     = 0x88
 	maxShortLength = 125
 	hasLength16    = 126
@@ -91,10 +90,10 @@ func resemblesCloseFrame(b []byte) bool {
 	return len(b) >= 2 && b[0] == finalClose && len(b) == 2+int(b[1])
 }
 
-// holdBinary buffers a small binary message as a frame. That bypasses the WebSocket's locks, which take a tenth of a
-// room's CPU time for each copy. The caller must be the only writer of messages. holdBinary reports false if the
-// message has to go through the WebSocket, which refuses it after a close frame.
-func (o *corkedConn) holdBinary(message []byte) bool {
+// holdMessage buffers a small message as a frame. That bypasses the WebSocket's locks, which take a tenth of a room's
+// CPU time for each copy. The caller must be the only writer of messages. holdMessage reports false if the message has
+// to go through the WebSocket, which refuses it after a close frame.
+func (o *corkedConn) holdMessage(opcode byte, message []byte) bool {
 	o.out.Lock()
 	defer o.out.Unlock()
 	size := len(message)
@@ -102,7 +101,7 @@ func (o *corkedConn) holdBinary(message []byte) bool {
 		return false
 	}
 	var header [4]byte
-	o.out.Hold(appendFrameHeader(header[:0], finalBinary, size))
+	o.out.Hold(appendFrameHeader(header[:0], finalBit|opcode, size))
 	o.out.Hold(message)
 	return true
 }

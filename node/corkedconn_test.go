@@ -54,14 +54,15 @@ func TestHeldFramesMixWithTheWebSocketsOwnUntilItCloses(t *testing.T) {
 	defer s.conn.CloseNow()
 
 	sizes := []int{0, maxShortLength, maxShortLength + 1, netwrite.MinUncopied, 300, netwrite.MinUncopied - 1, 1}
+	kinds := []websocket.MessageType{websocket.MessageBinary, websocket.MessageText}
 	s.tcp.out.Cork()
 	for i, size := range sizes {
-		testbed.Check(t, s.writeMessage(websocket.MessageBinary, bytes.Repeat([]byte{byte(i)}, size)))
+		testbed.Check(t, s.writeMessage(kinds[i%2], bytes.Repeat([]byte{byte(i)}, size)))
 	}
 	testbed.Check(t, s.tcp.out.Uncork())
 	for i, size := range sizes {
 		kind, got, err := client.Read(t.Context())
-		if err != nil || kind != websocket.MessageBinary || !bytes.Equal(got, bytes.Repeat([]byte{byte(i)}, size)) {
+		if err != nil || kind != kinds[i%2] || !bytes.Equal(got, bytes.Repeat([]byte{byte(i)}, size)) {
 			t.Fatalf("message %d: got %v of %d bytes, %v; want %d bytes", i, kind, len(got), err, size)
 		}
 	}
@@ -69,7 +70,7 @@ func TestHeldFramesMixWithTheWebSocketsOwnUntilItCloses(t *testing.T) {
 	s.conn.CloseRead(t.Context()) // answers the client's close frame
 	testbed.Check(t, client.Close(websocket.StatusNormalClosure, "done"))
 	s.tcp.out.Cork()
-	if s.tcp.holdBinary([]byte{1}) {
+	if s.tcp.holdMessage(byte(websocket.MessageBinary), []byte{1}) {
 		t.Error("a frame was accepted after the close frame")
 	}
 }

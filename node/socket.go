@@ -202,11 +202,10 @@ func (s *socket) writeMessage(kind websocket.MessageType, payload []byte) error 
 		return s.tcp.writeFrame(finalBit|byte(kind), payload)
 	case len(payload) > pacing.LongestMessage && s.client.progress.measured():
 		return s.tcp.writeFragments(byte(kind), payload)
-	case kind == websocket.MessageBinary:
-		held := s.tcp.holdBinary(payload)
-		if held {
-			return nil
-		}
+	}
+	held := s.tcp.holdMessage(byte(kind), payload)
+	if held {
+		return nil
 	}
 	return s.conn.Write(context.Background(), kind, payload)
 }
