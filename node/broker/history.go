@@ -67,16 +67,27 @@ type Hold struct {
 // HoldHistory returns a hold at the end of a filter's history, which it begins if necessary. b must be a Memory, or
 // embed one.
 func HoldHistory(b Broker, filter string, pattern bool, user string) (*Hold, error) {
-	for {
-		h, err := openHistory(memoryOf(b).tables(), filter, pattern, user)
+	ts := memoryOf(b).tables()
+	hold := findHistory(ts, filter, pattern).newHold()
+	for hold == nil {
+		h, err := openHistory(ts, filter, pattern, user)
 		if err != nil {
 			return nil, err
 		}
-		hold := h.newHold() // this may wait for a large fan-out, so the broker's lock is not held
-		if hold != nil {
-			return hold, nil
-		}
+		hold = h.newHold()
 	}
+	return hold, nil
+}
+
+// findHistory returns the history of a filter, or nil. Unlike openHistory, it stops no publisher.
+func findHistory(ts *tables, filter string, pattern bool) *history {
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	set := ts.index.find(filter, pattern, ts.syntax)
+	if set == nil {
+		return nil
+	}
+	return set.history
 }
 
 func openHistory(ts *tables, filter string, pattern bool, user string) (*history, error) {
@@ -94,8 +105,11 @@ func openHistory(ts *tables, filter string, pattern bool, user string) (*history
 	return h, err
 }
 
-// newHold returns nil if the history has been dropped.
+// newHold returns nil if h is nil or was dropped. It may wait for a large fan-out, so the broker's lock is not held.
 func (h *history) newHold() *Hold {
+	if h == nil {
+		return nil
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.dropped {

@@ -50,6 +50,21 @@ func (ix *bindingIndex) open(filter string, pattern bool, s address.Syntax) *bin
 	return ix.exact[filter]
 }
 
+// find returns the set of a filter, or nil.
+func (ix *bindingIndex) find(filter string, pattern bool, s address.Syntax) *bindingSet {
+	if !pattern {
+		return ix.exact[filter]
+	}
+	n := &ix.patterns.root
+	for _, word := range s.Split(filter) {
+		n = ix.patterns.child(n, word)
+		if n == nil {
+			return nil
+		}
+	}
+	return n.value
+}
+
 func (ix *bindingIndex) closeIfUnused(set *bindingSet, filter string) {
 	switch {
 	case len(set.members) > 0 || set.history != nil:
