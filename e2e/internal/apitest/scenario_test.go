@@ -275,10 +275,11 @@ func (s *scenario) useDestination() {
 // interruptSubscriber breaks a subscriber's socket amid small and large messages. It must get each once and in order.
 func (s *scenario) interruptSubscriber() {
 	s.syncWithNode()
-	name := testbed.Unique("topic:///d")
+	prefix := testbed.Unique("topic:///d")
+	name, filter := prefix+".a", prefix+pick(s.random, ".a", ".*", ".#")
 	producer, consumer := s.choose().owner, s.choose().owner
-	s.note("%s from %s to %s, whose socket breaks", name, producer.options.Name, consumer.options.Name)
-	consumer.Do("consume", name)
+	s.note("%s from %s to %s, whose socket breaks", filter, producer.options.Name, consumer.options.Name)
+	consumer.Do("consume", filter)
 	var bodies, got []string
 	breakAt := s.random.IntN(8)
 	for i := range 8 {

@@ -19,6 +19,8 @@ type kiosk struct {
 	key         *identity.Key
 	runtime     *host.Runtime
 	unsubscribe []func()
+	pattern     string // follows the name of its topic
+	selector    string
 
 	mu       sync.Mutex // the test's goroutine, which alone writes user, reads it without the lock
 	user     string
@@ -67,7 +69,8 @@ func (d *kiosk) subscribe(ctx context.Context) {
 		d.receive(m.Text())
 		return nil
 	}
-	if c, err := d.runtime.Topic("news").Subscribe(ctx, handle); err == nil {
+	options := host.ConsumeOptions{Selector: d.selector}
+	if c, err := d.runtime.Topic("news"+d.pattern).Subscribe(ctx, handle, options); err == nil {
 		d.unsubscribe = append(d.unsubscribe, func() { c.Close(ctx) })
 	}
 	if c, err := d.runtime.Queue("jobs").Consume(ctx, handle); err == nil {

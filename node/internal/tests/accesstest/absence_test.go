@@ -60,6 +60,7 @@ func TestAbsences(t *testing.T) {
 type notice struct {
 	way      string
 	meantFor string // the device's user, if that user was entitled to it
+	retained bool
 }
 
 // An absenceRun plays one seed.
@@ -99,6 +100,8 @@ func newAbsenceRun(t *testing.T, seed int, tally map[string]int) *absenceRun {
 	}()
 	r.log = must(r.room.OpenLog(t.Context(), host.RoomLogOptions{NoLive: true}))
 	r.device = &kiosk{node: r.node, router: r.node.StartRouter(), key: must(identity.New()), user: deviceUsers[0]}
+	r.device.pattern = pick(r.generator, "", ".#")
+	r.device.selector = pick(r.generator, "", "wanted = true")
 	r.device.start()
 	return r
 }
@@ -144,7 +147,7 @@ func (r *absenceRun) drawRights(user string) {
 	r.settings.Users = []destinations.User{{Name: "backend", Rights: []destinations.Right{on("#"), on("$users.*")}}}
 	for _, name := range deviceUsers {
 		configured := destinations.User{Name: name}
-		for way, pattern := range map[string]string{topic: "news", queue: "jobs", inRoom: "rooms.r"} {
+		for way, pattern := range map[string]string{topic: "news.#", queue: "jobs", inRoom: "rooms.r"} {
 			if r.allowed[name][way] {
 				configured.Rights = append(configured.Rights, on(pattern))
 			}
@@ -161,7 +164,7 @@ func (r *absenceRun) sendAll() map[string]string {
 	for _, way := range ways {
 		id := fmt.Sprint(way, len(r.sent))
 		ids[way] = id
-		n := notice{way: way}
+		n := notice{way: way, retained: way == topic && r.chance(20)}
 		if r.allowed[user][way] && (!r.loggedOut || way == relayed) { // a sender keeps its message during a logout
 			n.meantFor = user
 		}
@@ -169,7 +172,8 @@ func (r *absenceRun) sendAll() map[string]string {
 	}
 	r.logf("the backend sends %v", ids)
 	must(0, r.log.Append(ctx, ids[inLog]))
-	must(0, r.backend.Topic("news").Publish(ctx, ids[topic]))
+	properties := host.Properties{Values: map[string]any{"wanted": true}, Retain: r.sent[ids[topic]].retained}
+	must(0, r.backend.Topic("news").Publish(ctx, ids[topic], properties))
 	must(0, r.backend.Queue("jobs").Send(ctx, ids[queue]))
 	must(0, r.room.Broadcast(ctx, ids[inRoom]))
 	r.backend.Post(host.Draft{To: "hyperty://localhost/" + user, Value: ids[relayed]})
@@ -183,7 +187,7 @@ func (r *absenceRun) wait(d time.Duration) {
 	user := r.device.user
 	for _, id := range r.device.takeReceived() {
 		n := r.sent[id]
-		stored := n.way == queue || n.way == inLog // for whoever may read it now
+		stored := n.way == queue || n.way == inLog || n.retained // for whoever may read it now
 		if n.meantFor != user && !(stored && r.allowed[user][n.way]) {
 			r.fail("%s received %s, which was meant for %q", user, id, n.meantFor)
 		}

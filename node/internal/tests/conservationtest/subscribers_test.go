@@ -20,15 +20,18 @@ import (
 const (
 	subscribersPerDomain = 50
 	subscriptionLimit    = 12
+	unwanted             = "unwanted"
 )
 
-// A subscriber is a program with one plain, durable or federated subscription. It plays one seed.
+// A subscriber is a program with one plain, durable or federated subscription, perhaps with a pattern or a selector. It
+// plays one seed.
 type subscriber struct {
 	run
 	t         *testing.T
 	publisher *host.Runtime
 	url       string
-	topic     string
+	topic     string // or a pattern
+	selector  string
 	options   host.Options
 	durable   string
 	router    *testbed.Router
@@ -53,13 +56,16 @@ func TestSubscribersGetAllOrAreTold(t *testing.T) {
 }
 
 // startPeers starts a domain whose nodes keep their ports, and a node of another domain.
-func startPeers(t *testing.T, size int) (d domain, peerURL string) {
+func startPeers(t *testing.T, size int, random *rand.Rand) (d domain, peerURL string) {
 	listen := ports.Reserve(t, 1)[0]
 	peerURL = "ws://" + listen + "/ws"
 	config := fmt.Sprintf("{addressSettings: [{match: '#', maxMessages: %d}], peers: {peer.localhost: {url: %q}}}",
 		subscriptionLimit, peerURL)
 	d = startDomain(t, size, config, func(n *testbed.Node) {
 		n.Args[slices.Index(n.Args, "--listen")+1] = ports.Reserve(t, 1)[0]
+		if *released != "" && random.IntN(2) == 0 {
+			n.Args[0] = *released
+		}
 	})
 	settings := &destinations.Config{Peers: map[string]destinations.Peer{"localhost": {URL: d.Nodes[0].URL()}}}
 	t.Cleanup(must(server.Start(server.Config{Domain: "peer.localhost", Listen: listen, Settings: settings})).Close)
@@ -67,19 +73,21 @@ func startPeers(t *testing.T, size int) (d domain, peerURL string) {
 }
 
 func playSubscribers(t *testing.T, size, first, end int) {
-	d, peerURL := startPeers(t, size)
+	d, peerURL := startPeers(t, size, rand.New(rand.NewPCG(uint64(first), 1)))
 	publisher := must(host.Connect(t.Context(), d.Nodes[0].URL(), host.Options{NoDirect: true}))
 	defer publisher.Close()
 	var all []*subscriber
 	for seed := first; seed < end; seed++ {
 		s := &subscriber{t: t, publisher: publisher, url: d.Nodes[seed/3%size].URL()}
 		s.Rand, s.prefix = rand.New(rand.NewPCG(uint64(seed), 0)), fmt.Sprint("s", seed)
-		s.topic, s.options = s.prefix, host.Options{Key: must(identity.New()), NoDirect: true}
+		s.topic = s.prefix + pick(&s.run, ".news", ".*", ".#")
+		s.selector = pick(&s.run, "", "wanted = true")
+		s.options = host.Options{Key: must(identity.New()), NoDirect: true}
 		switch seed % 3 {
 		case 1:
 			s.durable = "mine"
 		case 2:
-			s.url, s.options.Domain, s.topic = peerURL, "peer.localhost", "topic://localhost/"+s.prefix
+			s.url, s.options.Domain, s.topic = peerURL, "peer.localhost", "topic://localhost/"+s.topic
 		}
 		s.router = testbed.StartRouter(t, s.url)
 		all = append(all, s)
@@ -122,14 +130,22 @@ func (s *subscriber) start() {
 	must(s.runtime.Topic(s.topic).Subscribe(s.t.Context(), func(m *host.Delivered) error {
 		s.stall.Lock()
 		defer s.stall.Unlock()
+		if m.Text() == unwanted {
+			s.t.Errorf("%s: the selector has passed an unwanted message", s.topic)
+		}
 		s.got.Store(m.Text(), nil)
 		return nil
-	}, host.ConsumeOptions{Durable: s.durable}))
+	}, host.ConsumeOptions{Durable: s.durable, Selector: s.selector}))
 }
 
 func (s *subscriber) publish() {
 	id := fmt.Sprint(s.next())
-	must(0, s.publisher.Topic(s.prefix).Publish(s.t.Context(), id))
+	topic := s.publisher.Topic(s.prefix + ".news")
+	if s.selector != "" && s.chance(30) {
+		must(0, topic.Publish(s.t.Context(), unwanted))
+	}
+	properties := host.Properties{Values: map[string]any{"wanted": true}, Retain: s.chance(20)}
+	must(0, topic.Publish(s.t.Context(), id, properties))
 	s.confirmed = append(s.confirmed, id)
 }
 
