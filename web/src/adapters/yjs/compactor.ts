@@ -60,7 +60,10 @@ export class Compactor {
   /** Notes that the log has grown. The document may have shrunk, too. */
   watch(): void {
     if (this.#stopped) return;
-    if (!this.#running && this.#dueSince === undefined && this.#outgrown(whileEditing)) this.#check();
+    const outgrown = this.#outgrown(whileEditing);
+    // Another member has compacted. The timer may not run before the next snapshot is due, as in a hidden tab.
+    if (!outgrown) this.#dueSince = undefined;
+    if (!this.#running && this.#dueSince === undefined && outgrown) this.#check();
     else this.#timer ??= setTimeout(() => this.#check(), this.#pause);
   }
 

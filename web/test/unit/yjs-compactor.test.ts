@@ -1,0 +1,33 @@
+// Whose turn it is to compact a stored document.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Doc } from "yjs";
+import { Compactor } from "../../src/adapters/yjs/compactor.ts";
+
+test("the turns begin anew after another member's snapshot, even if the timer has not run meanwhile", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  let now = 0;
+  t.mock.method(performance, "now", () => now);
+  const read = t.mock.fn(() => []);
+  const log = { info: { snapshotBytes: 0, entryBytes: 0, entries: 0 }, read };
+  const hooks = { rank: () => 1, readBack: async () => undefined, failed: assert.ifError };
+  const compactor = new Compactor(log as never, { doc: new Doc(), stored: {} } as never, false, hooks);
+  const noteEntries = (entries: number): void => {
+    log.info.entries = entries;
+    compactor.watch();
+  };
+  const pass = async (time: number): Promise<void> => {
+    now += time;
+    t.mock.timers.tick(time);
+    await new Promise(setImmediate);
+  };
+
+  noteEntries(2000);
+  noteEntries(1); // the first member has compacted
+  now += 60_000; // as in a hidden tab
+  noteEntries(2000);
+  await pass(1000);
+  assert.equal(read.mock.callCount(), 0, "it has not left the first member its turn");
+  await pass(6000);
+  assert.equal(read.mock.callCount(), 1, "it has not taken its own turn");
+});
