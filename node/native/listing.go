@@ -67,19 +67,16 @@ func readPage[T any](
 	return rows, page.Summary, nil
 }
 
-// A lister answers a request for a listing.
-type lister struct{ request *request }
-
 // wantsOwner reports whether a row passes the page's filters. user and client are the row's owner, or empty if the
 // requesting client may not see the owner.
-func (l lister) wantsOwner(user, client string) bool {
-	p := l.request.Page
+func (r *request) wantsOwner(user, client string) bool {
+	p := r.Page
 	return p == nil || (p.User == "" || p.User == user) && (p.Client == "" || p.Client == client)
 }
 
 // list returns the queues, topics and subscriptions that the client may browse.
-func (l lister) list() (message.DestinationAnswer, error) {
-	answer, _, err := l.listAndSum()
+func (r *request) list() (message.DestinationAnswer, error) {
+	answer, _, err := r.listAndSum()
 	return answer, err
 }
 
@@ -90,18 +87,17 @@ func (s *Service) ListAs(
 	s.start.Do(s.initialize)
 	asked := message.DestinationRequest{Do: "list", At: pattern, Page: &page}
 	r := request{DestinationRequest: asked, service: s, login: login}
-	return lister{&r}.listAndSum()
+	return r.listAndSum()
 }
 
-func (l lister) listAndSum() (answer message.DestinationAnswer, waiting int, err error) {
-	r := l.request
+func (r *request) listAndSum() (answer message.DestinationAnswer, waiting int, err error) {
 	type item = listed[message.DestinationState]
 	answer.List, waiting, err = readPage(r, &answer, func(add func(string, item)) (int, error) {
 		viewer := queuelist.Viewer{Broker: r.service.Broker, Resolver: r.service.Resolver, User: r.login.User()}
 		var backlog queuelist.Backlog
 		err := viewer.Visit(r.At, func(row queuelist.Row) {
 			backlog.Add(row)
-			if l.wantsOwner(row.User, row.Client) {
+			if r.wantsOwner(row.User, row.Client) {
 				size := len(row.At) + len(row.Subscription) + len(row.User) + len(row.Client)
 				add(row.Key, item{row.DestinationState, size})
 			}
@@ -113,14 +109,13 @@ func (l lister) listAndSum() (answer message.DestinationAnswer, waiting int, err
 
 // listSubscriptions returns the durable subscriptions for which the client may browse every topic, or manage every
 // topic.
-func (l lister) listSubscriptions() (answer message.DestinationAnswer, err error) {
-	answer.Subscriptions, _, err = readPage(l.request, &answer, l.collectSubscriptions)
+func (r *request) listSubscriptions() (answer message.DestinationAnswer, err error) {
+	answer.Subscriptions, _, err = readPage(r, &answer, r.collectSubscriptions)
 	slices.SortFunc(answer.Subscriptions, message.SubscriptionState.Compare)
 	return answer, err
 }
 
-func (l lister) collectSubscriptions(add func(string, listed[message.SubscriptionState])) (waiting int, err error) {
-	r := l.request
+func (r *request) collectSubscriptions(add func(string, listed[message.SubscriptionState])) (waiting int, err error) {
 	matches, err := r.service.Resolver.Matcher(r.At)
 	if err != nil {
 		return 0, err
@@ -145,7 +140,7 @@ func (l lister) collectSubscriptions(add func(string, listed[message.Subscriptio
 		for _, topic := range row.Topics {
 			size += len(topic)
 		}
-		if l.wantsOwner(row.User, row.Client) {
+		if r.wantsOwner(row.User, row.Client) {
 			add(row.ID, listed[message.SubscriptionState]{row, size})
 		}
 	}

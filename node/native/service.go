@@ -278,11 +278,11 @@ func (r *request) serve() {
 		r.release()
 		r.answer("", nil)
 	case "list":
-		r.finish(lister{r}.list())
+		r.finish(r.list())
 	case "peek", "purge", "requeue":
 		r.finishIf(r.service.admin != nil, r.administer)
 	case "subscriptions":
-		r.finishIf(r.service.subscriptions != nil, lister{r}.listSubscriptions)
+		r.finishIf(r.service.subscriptions != nil, r.listSubscriptions)
 	case "purgeSubscription", "deleteSubscription":
 		r.finishIf(r.service.subscriptions != nil, r.changeSubscription)
 	default:

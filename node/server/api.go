@@ -31,10 +31,11 @@ func (s *Server) withAPI(running context.Context, next http.Handler) http.Handle
 		}
 		return forwarder.To(term)
 	}
+	pages := newPageGuard(s)
 	return &httpapi.Front{
 		Enabled: s.ServesAPI, Reads: s.config.Console != nil, Owner: owner, Origins: s.config.Origins, Next: next,
 		Auth: s.services.Auth, Budget: s.services.Budget,
-		HasLogins: pageGuard{s}.hasLogins, CheckName: pageGuard{s}.checkName, PageRefused: pageGuard{s}.logRefusedPage,
+		HasLogins: pages.hasLogins, CheckName: pages.checkName, PageRefused: pages.logRefusedPage,
 	}
 }
 

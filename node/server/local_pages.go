@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 
 	"github.com/hyroute/hyroute/node/internal/origins"
 )
@@ -18,7 +19,15 @@ var (
 )
 
 // A pageGuard decides which pages a node without logins serves.
-type pageGuard struct{ server *Server }
+type pageGuard struct {
+	config   *Config
+	settings *atomic.Pointer[settings]
+	observer *observer
+}
+
+func newPageGuard(s *Server) pageGuard {
+	return pageGuard{config: &s.config, settings: &s.settings, observer: s.observer}
+}
 
 // onlyLocalPages keeps other sites away from the WebSockets and the console of a node that is meant for one computer.
 // Loopback alone does not, because the developer's browser runs their scripts.
@@ -28,7 +37,7 @@ func (g pageGuard) onlyLocalPages(next http.Handler) http.Handler {
 		switch {
 		case origins.IsWebSocket(r):
 			err = g.checkSocket(r)
-		case g.server.config.Console != nil && strings.HasPrefix(r.URL.Path+"/", consolePath+"/"):
+		case g.config.Console != nil && strings.HasPrefix(r.URL.Path+"/", consolePath+"/"):
 			err = g.checkName(r)
 		}
 		if err != nil {
@@ -57,7 +66,7 @@ func (g pageGuard) checkSocket(r *http.Request) error {
 // checkName returns and logs why a request, which may be a page's, is not served under its host name.
 func (g pageGuard) checkName(r *http.Request) error {
 	mayBePage := r.Header.Get("Origin") != "" || r.Method == http.MethodGet || r.Method == http.MethodHead
-	if !mayBePage || !g.servesOnlyLocally(r) || origins.HasLocalName(r, g.server.config.Domain) {
+	if !mayBePage || !g.servesOnlyLocally(r) || origins.HasLocalName(r, g.config.Domain) {
 		return nil
 	}
 	g.logRefusedPage(r, errForeignName)
@@ -67,7 +76,7 @@ func (g pageGuard) checkName(r *http.Request) error {
 // servesOnlyLocally reports whether nothing but loopback protects the node from a request, and nothing shows that the
 // operator has published the node.
 func (g pageGuard) servesOnlyLocally(r *http.Request) bool {
-	c := &g.server.config
+	c := g.config
 	if len(c.Origins) > 0 || g.hasLogins() || isPublicURL(c.PublicURL) {
 		return false
 	}
@@ -85,12 +94,12 @@ func isPublicURL(text string) bool {
 
 // hasLogins reports whether queues, topics and rooms need a login.
 func (g pageGuard) hasLogins() bool {
-	settings := g.server.settings.Load()
+	settings := g.settings.Load()
 	return len(settings.Users) > 0 || settings.Auth.Restricted()
 }
 
 // logRefusedPage warns, because a browser hides the response from the page.
 func (g pageGuard) logRefusedPage(r *http.Request, cause error) {
-	g.server.observer.warn("page", 1, "page refused",
+	g.observer.warn("page", 1, "page refused",
 		"origin", loggedName(r.Header.Get("Origin")), "host", loggedName(r.Host), "remote", r.RemoteAddr, "error", cause)
 }

@@ -67,7 +67,7 @@ func (c *Client) Join(ctx context.Context, name string, o Options) (*Membership,
 	}
 	go m.registration.run()
 	go func() {
-		packetSender{m}.run()
+		m.sendPackets()
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		delete(c.memberships, m.endpoint.Address())

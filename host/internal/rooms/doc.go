@@ -6,6 +6,7 @@
 // State.
 //
 // Each membership has three long-lived goroutines: registration.run joins and polls the node, registration.watchLogin
-// detects a refused login, and packetSender.run posts packets. Client.mu guards the set of memberships, and may be held
-// while a membership's monitor is locked. The locator has its own mutex. Package stored implements the room's log.
+// detects a refused login, and Membership.sendPackets posts packets. Client.mu guards the set of memberships, and may
+// be held while a membership's monitor is locked. The locator has its own mutex. Package stored implements the room's
+// log.
 package rooms

@@ -218,7 +218,7 @@ func (m *Membership) flush(ctx context.Context) error {
 	// The log is flushed concurrently, so that each stored batch counts as progress.
 	unstored := make(chan int, 1)
 	go func() { unstored <- m.flushLog(ctx) }()
-	packetSender{m}.confirm(ctx)
+	m.awaitConfirmations(ctx)
 	m.monitor.Update(m.state.Publisher.Flush)
 	nonblocking.Signal(m.due)
 	var missing []string

@@ -50,7 +50,7 @@ func (s *Service) Members(login *auth.Login, name string) (members []ListedMembe
 	if err := admitAPICall(login, name, 0, s.gate.mayRead); err != nil {
 		return nil, false, err
 	}
-	r, err := apiCalls{s}.callSoon(s.ctx, &call{Do: doMembers, Room: name})
+	r, err := s.callSoon(s.ctx, &call{Do: doMembers, Room: name})
 	return r.Members, !r.Incomplete, err
 }
 
@@ -60,13 +60,13 @@ func (s *Service) Remove(login *auth.Login, name, member string) (removed int, e
 	if err := admitAPICall(login, name, len(member), s.gate.mayRemove); err != nil {
 		return 0, err
 	}
-	r, err := apiCalls{s}.callSoon(s.ctx, &call{Do: doRemove, Room: name, Member: member})
+	r, err := s.callSoon(s.ctx, &call{Do: doRemove, Room: name, Member: member})
 	return r.Count, err
 }
 
 // HasSecret reports whether any member of a room uses a secret. It checks no permission.
 func (s *Service) HasSecret(ctx context.Context, name string) (bool, error) {
-	r, err := apiCalls{s}.callSoon(ctx, &call{Do: doHasSecret, Room: name})
+	r, err := s.callSoon(ctx, &call{Do: doHasSecret, Room: name})
 	return r.HasSecret, err
 }
 
@@ -86,7 +86,7 @@ func (s *Service) Broadcast(
 	if err := admitAPICall(login, name, len(value), s.mayBroadcast); err != nil {
 		return 0, err
 	}
-	r, err := apiCalls{s}.call(ctx, &call{
+	r, err := s.call(ctx, &call{
 		Do: doBroadcast, Room: name, Member: s.feeder.runtime.URL() + apiPath, User: login.User().ID(),
 		Body: roomwire.AppendMessage(nil, form, value),
 	})
@@ -96,17 +96,15 @@ func (s *Service) Broadcast(
 	return r.Count, nil
 }
 
-// apiCalls groups the methods that route an API client's call to the service that has the room, and execute it there.
-type apiCalls struct{ *Service }
-
-func (s apiCalls) callSoon(ctx context.Context, q *call) (result, error) {
+func (s *Service) callSoon(ctx context.Context, q *call) (result, error) {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
 	return s.call(ctx, q)
 }
 
-// call routes and executes q. It retries while the room is moving or its members are returning.
-func (s apiCalls) call(ctx context.Context, q *call) (r result, err error) {
+// call routes an API client's call to the service that has the room, and executes it there. It retries while the room
+// is moving or its members are returning.
+func (s *Service) call(ctx context.Context, q *call) (r result, err error) {
 	for {
 		if c := s.coordinator; c == nil {
 			r, err = s.execute(ctx, q)
@@ -123,7 +121,7 @@ func (s apiCalls) call(ctx context.Context, q *call) (r result, err error) {
 }
 
 // pause waits before a retry. It returns false if ctx ends or the service stops first.
-func (s apiCalls) pause(ctx context.Context) bool {
+func (s *Service) pause(ctx context.Context) bool {
 	select {
 	case <-time.After(returnPoll):
 		return true
@@ -133,7 +131,7 @@ func (s apiCalls) pause(ctx context.Context) bool {
 	return false
 }
 
-func (s apiCalls) execute(ctx context.Context, q *call) (r result, err error) {
+func (s *Service) execute(ctx context.Context, q *call) (r result, err error) {
 	switch q.Do {
 	case doList:
 		return s.listOwn(q.Room)

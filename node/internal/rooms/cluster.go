@@ -105,14 +105,14 @@ func (c *Cluster) Backlog(runtime address.Address) int {
 
 // Leave asks the coordinator to move this node's rooms to other nodes, and waits briefly for the move.
 func (c *Cluster) Leave() {
-	s := mover{c.service.Load()}
+	s := c.service.Load()
 	defer s.Flush() // the rooms that no other node has taken
 	c.leaving.Store(true)
 	c.update(func(own *status) { own.Leaving = true })
-	_, before, _ := s.served()
+	_, before, _ := s.servedPartitions()
 	end := time.Now().Add(orphanFlushTime + time.Second)
 	for ; before != 0 && c.mesh.Ready() == nil && time.Now().Before(end); time.Sleep(flushPoll) {
-		if _, occupied, _ := s.served(); occupied == 0 {
+		if _, occupied, _ := s.servedPartitions(); occupied == 0 {
 			time.Sleep(rejoinTime)
 			return
 		}
@@ -182,12 +182,12 @@ func (c *Cluster) watch(s *Service, stopped <-chan struct{}) {
 		stranded := aside && (!holder.Serving || c.owner != nil && c.owner.Gone())
 		if c.term != "" && (stranded || unknown > maxUnknown || unknown > 0 && !all) {
 			c.logger.Warn("giving up this node's rooms, because the queue owner does not know of them")
-			s.locked(func() { mover{s}.drop(allPartitions) })
+			s.locked(func() { s.dropPartitions(allPartitions) })
 			c.term = ""
 			c.update(func(own *status) { own.Coordinator = "" })
 		}
 		c.unlockControl()
-		_, occupied, _ := mover{s}.served()
+		_, occupied, _ := s.servedPartitions()
 		c.update(func(own *status) { own.Occupied, own.Leaving = occupied, aside || c.leaving.Load() })
 	}
 }
@@ -226,12 +226,12 @@ func (c *Cluster) receive(from *mesh.Peer, request []byte) []byte {
 }
 
 func (c *Cluster) serve(ctx context.Context, from *mesh.Peer, q *call) (r result, err error) {
-	s := mover{c.service.Load()}
-	if s.Service == nil {
+	s := c.service.Load()
+	if s == nil {
 		return r, errMoving
 	}
 	if q.Coordinator == "" {
-		return apiCalls(s).execute(ctx, q)
+		return s.execute(ctx, q)
 	}
 	c.lockControl()
 	defer c.unlockControl()
@@ -243,5 +243,5 @@ func (c *Cluster) serve(ctx context.Context, from *mesh.Peer, q *call) (r result
 		c.owner = from
 		c.update(func(own *status) { own.Coordinator = q.Coordinator })
 	}
-	return s.execute(q)
+	return s.executeMove(q)
 }

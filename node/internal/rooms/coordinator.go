@@ -106,7 +106,7 @@ func (c *coordinator) partitionsAt(at *place) (partitions partitionSet) {
 func (c *coordinator) executeAt(ctx context.Context, at *place, q *call) (result, error) {
 	switch {
 	case at == c.home:
-		return apiCalls{c.service}.execute(ctx, q)
+		return c.service.execute(ctx, q)
 	case at == nil, at.peer != nil && at.peer.Gone():
 		return result{}, errMoving
 	}
@@ -188,12 +188,12 @@ type route struct{ from, to *place }
 
 // plan returns the moves to make now.
 func (c *coordinator) plan(supported bool) map[route]partitionSet {
-	_, occupied, immovable := mover{c.service}.served()
+	_, occupied, immovable := c.service.servedPartitions()
 	var nodes []*place
 	for _, n := range c.nodes {
 		if n.peer == nil && n.status.Leaving {
 			// Members that were slow to follow a move would find no owner to direct them.
-			mover{c.cluster.service.Load()}.handOver(allPartitions)
+			c.cluster.service.Load().handOver(allPartitions)
 			return nil
 		}
 		occupied |= n.status.Occupied
@@ -302,7 +302,7 @@ func (c *coordinator) move(ctx context.Context, r route, partitions partitionSet
 // command executes a call of the coordinator on the service at the given place.
 func (c *coordinator) command(ctx context.Context, at *place, q *call) (result, error) {
 	if at == c.home {
-		return mover{c.service}.execute(q)
+		return c.service.executeMove(q)
 	}
 	q.Coordinator = c.id
 	q.Term = c.term

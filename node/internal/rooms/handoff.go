@@ -44,15 +44,12 @@ type roomHandoff struct {
 // afterRestart is the handoff to use when the previous service is gone and has left none.
 var afterRestart = handoff{Wait: reconnectTime}
 
-// A mover groups the methods that move partitions into and out of a Service.
-type mover struct{ *Service }
-
-// execute carries out a call of the coordinator.
-func (s mover) execute(q *call) (r result, err error) {
+// executeMove carries out a call of the coordinator.
+func (s *Service) executeMove(q *call) (r result, err error) {
 	switch q.Do {
 	case doTakeOver:
 		s.followOwner(q.Secret)
-		r.Partitions, _, _ = s.served()
+		r.Partitions, _, _ = s.servedPartitions()
 	case doAdopt:
 		s.adopt(q.Handoffs)
 	case doHandOver:
@@ -64,7 +61,7 @@ func (s mover) execute(q *call) (r result, err error) {
 }
 
 // followOwner switches to the ticket key of a new queue owner, and tells the members that the owner has changed.
-func (s mover) followOwner(secret []byte) {
+func (s *Service) followOwner(secret []byte) {
 	s.locked(func() {
 		s.gate.secret = secret
 		for _, m := range s.members {
@@ -74,7 +71,7 @@ func (s mover) followOwner(secret []byte) {
 }
 
 // adopt begins to serve partitions.
-func (s mover) adopt(handoffs map[int]handoff) {
+func (s *Service) adopt(handoffs map[int]handoff) {
 	s.locked(func() {
 		for p, h := range handoffs {
 			s.removals.restore(h.Removals)
@@ -84,8 +81,8 @@ func (s mover) adopt(handoffs map[int]handoff) {
 	})
 }
 
-// served returns the service's partitions, those that have members, and those that have immovable members.
-func (s mover) served() (all, occupied, immovable partitionSet) {
+// servedPartitions returns the service's partitions, those that have members, and those that have immovable members.
+func (s *Service) servedPartitions() (all, occupied, immovable partitionSet) {
 	s.locked(func() {
 		for i, p := range s.partitions {
 			if p == nil {
@@ -104,7 +101,7 @@ func (s mover) served() (all, occupied, immovable partitionSet) {
 }
 
 // handOver freezes, flushes and drops those of the wanted partitions that have no immovable members.
-func (s mover) handOver(wanted partitionSet) map[int]handoff {
+func (s *Service) handOver(wanted partitionSet) map[int]handoff {
 	var frozen partitionSet
 	s.locked(func() {
 		for i, p := range s.partitions {
@@ -123,7 +120,7 @@ func (s mover) handOver(wanted partitionSet) map[int]handoff {
 	for start := time.Now(); s.ctx.Err() == nil; time.Sleep(flushPoll) {
 		s.locked(func() {
 			if s.flushed(time.Since(start)) {
-				handoffs = s.drop(frozen)
+				handoffs = s.dropPartitions(frozen)
 			}
 		})
 		if handoffs != nil {
@@ -134,7 +131,7 @@ func (s mover) handOver(wanted partitionSet) map[int]handoff {
 }
 
 // flushed reports whether the feeds of the frozen partitions are empty or have timed out. The caller must hold s.mu.
-func (s mover) flushed(waited time.Duration) bool {
+func (s *Service) flushed(waited time.Duration) bool {
 	for _, m := range s.members {
 		if m.room.partition.frozen && !m.feed.idle() && (waited < flushTime || m.feed.hasOrphans()) {
 			return waited > orphanFlushTime
@@ -143,8 +140,8 @@ func (s mover) flushed(waited time.Duration) bool {
 	return true
 }
 
-// drop stops serving partitions at once, and tells their members to join again. The caller must hold s.mu.
-func (s mover) drop(partitions partitionSet) map[int]handoff {
+// dropPartitions stops serving partitions at once, and tells their members to join again. The caller must hold s.mu.
+func (s *Service) dropPartitions(partitions partitionSet) map[int]handoff {
 	handoffs := map[int]handoff{}
 	for i, p := range s.partitions {
 		if partitions.has(i) && p != nil {
@@ -154,7 +151,7 @@ func (s mover) drop(partitions partitionSet) map[int]handoff {
 	return handoffs
 }
 
-func (s mover) dropPartition(index int, p *partition) handoff {
+func (s *Service) dropPartition(index int, p *partition) handoff {
 	h := handoff{Epoch: p.epoch, Wait: p.unknownWait(), Rooms: map[string]roomHandoff{}, Removals: s.removals.of(index)}
 	h.Returns = max(time.Until(p.returnsEnd), 0)
 	if !p.hasClosedRooms {

@@ -9,11 +9,10 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// A joiner groups the methods that serve join requests. Their caller must hold Service.mu.
-type joiner struct{ *Service }
+// This file serves join requests. The caller of each method must hold Service.mu.
 
 // join admits a member, or directs it to the service that has its room.
-func (s joiner) join(id string, q *roomwire.Request) (answer roomwire.Answer, err error) {
+func (s *Service) join(id string, q *roomwire.Request) (answer roomwire.Answer, err error) {
 	runtime, err := identify(id, q)
 	if err != nil {
 		return answer, err
@@ -46,7 +45,7 @@ func (s joiner) join(id string, q *roomwire.Request) (answer roomwire.Answer, er
 }
 
 // redirect answers a member whose room is at another service.
-func (s joiner) redirect(m *member, q *roomwire.Request) (answer roomwire.Answer, err error) {
+func (s *Service) redirect(m *member, q *roomwire.Request) (answer roomwire.Answer, err error) {
 	if _, err := s.gate.admit(m); err != nil {
 		return answer, err
 	}
@@ -62,7 +61,7 @@ func (s joiner) redirect(m *member, q *roomwire.Request) (answer roomwire.Answer
 	return answer, nil
 }
 
-func (s joiner) admit(m *member, q *roomwire.Request, opensLog bool) error {
+func (s *Service) admit(m *member, q *roomwire.Request, opensLog bool) error {
 	if err := s.removals.check(q.Room, m.id, q.Version); err != nil {
 		return err
 	}
@@ -113,7 +112,7 @@ func (s joiner) admit(m *member, q *roomwire.Request, opensLog bool) error {
 }
 
 // reviewOf returns what a new member shares with the runtime's other members.
-func (s joiner) reviewOf(runtime address.Address) *reviewState {
+func (s *Service) reviewOf(runtime address.Address) *reviewState {
 	others := s.byRuntime[runtime.String()]
 	if len(others) == 0 {
 		return &reviewState{}
@@ -139,12 +138,12 @@ func (r *room) sharesSecret(check string) bool {
 
 // opensLog reports whether a join has the secret of the room's log. That secret is accepted even if the current members
 // use another one.
-func (s joiner) opensLog(q *roomwire.Request) bool {
+func (s *Service) opensLog(q *roomwire.Request) bool {
 	return s.options.OpensLog != nil && s.options.OpensLog(q.Room, q.Check)
 }
 
 // reserve counts a new member against the subscription limits and the memory budget.
-func (s joiner) reserve(login *auth.Login, runtime address.Address) (release func(), err error) {
+func (s *Service) reserve(login *auth.Login, runtime address.Address) (release func(), err error) {
 	held := len(s.byRuntime[runtime.String()])
 	unsubscribe, err := login.Subscribe(held)
 	if err != nil {

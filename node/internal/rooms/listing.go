@@ -21,9 +21,9 @@ func (s *Service) List(
 ) (rooms []ListedRoom, complete bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
-	all, err := apiCalls{s}.listAll(ctx, after)
-	for err != nil && (apiCalls{s}).pause(ctx) {
-		all, err = apiCalls{s}.listAll(ctx, after)
+	all, err := s.listAll(ctx, after)
+	for err != nil && s.pause(ctx) {
+		all, err = s.listAll(ctx, after)
 	}
 	if err != nil {
 		return nil, false, err
@@ -41,7 +41,7 @@ func (s *Service) List(
 
 // listAll collects the rooms of every service that has partitions. It fails unless the replies cover each partition
 // exactly once.
-func (s apiCalls) listAll(ctx context.Context, after string) (all result, err error) {
+func (s *Service) listAll(ctx context.Context, after string) (all result, err error) {
 	c := s.coordinator
 	if c == nil {
 		return s.listOwn(after)
@@ -69,7 +69,7 @@ func (s apiCalls) listAll(ctx context.Context, after string) (all result, err er
 }
 
 // listOwn lists this service's rooms. The counts include members that are expected back after a move.
-func (s apiCalls) listOwn(after string) (r result, err error) {
+func (s *Service) listOwn(after string) (r result, err error) {
 	counts := map[string]int{}
 	err = auth.ErrDraining
 	s.locked(func() {

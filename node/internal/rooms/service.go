@@ -180,7 +180,7 @@ func (s *Service) release() {
 
 // Stats returns the service's current load.
 func (s *Service) Stats() Stats {
-	all, _, _ := mover{s}.served()
+	all, _, _ := s.servedPartitions()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return Stats{len(s.rooms), len(s.members), bits.OnesCount64(uint64(all)), s.feeder.deliveries}
@@ -222,7 +222,7 @@ func (s *Service) serve(from string, q *roomwire.Request) (answer roomwire.Answe
 		answer.Service, err = s.coordinator.locate(q.Room)
 	case q.Do == roomwire.Locate: // the room is here
 	case q.Do == roomwire.Join && m == nil:
-		answer, err = joiner{s}.join(from, q)
+		answer, err = s.join(from, q)
 	case m == nil:
 		err = errNotMember
 	case q.Do == roomwire.Remove:

@@ -44,7 +44,7 @@ func (s *Service) listDeadLetters(c *call) *response {
 	if !ok {
 		return badCursor()
 	}
-	found, refusal := queueInspector{s}.findQueue(c)
+	found, refusal := s.findQueue(c)
 	if refusal != nil {
 		return refusal
 	}

@@ -47,14 +47,14 @@ func (s *Service) inspectQueue(c *call) *response {
 	if refusal := admitListing(c); refusal != nil {
 		return refusal
 	}
-	found, refusal := queueInspector{s}.findQueue(c)
+	found, refusal := s.findQueue(c)
 	if refusal != nil {
 		return refusal
 	}
 	in := found.inspection
 	details := queueDetails{
 		listedQueue: describeQueue(found.row), Retrying: in.Retrying, Failed: in.Failed,
-		Holders: queueInspector{s}.describeHolders(c, in.Holders[:min(len(in.Holders), maxHolders)]),
+		Holders: s.describeHolders(c, in.Holders[:min(len(in.Holders), maxHolders)]),
 	}
 	if in.DeadLetter != (address.Destination{}) {
 		details.DeadLetterQueue = in.DeadLetter.String()
@@ -62,10 +62,7 @@ func (s *Service) inspectQueue(c *call) *response {
 	return jsonResponse(details)
 }
 
-// A queueInspector looks into one queue or subscription for a caller.
-type queueInspector struct{ service *Service }
-
-func (q queueInspector) describeHolders(c *call, reports []broker.ConsumerReport) []holder {
+func (s *Service) describeHolders(c *call, reports []broker.ConsumerReport) []holder {
 	holders := make([]holder, len(reports))
 	visible := map[string][]*holder{} // by connection
 	for i, r := range reports {
@@ -75,7 +72,7 @@ func (q queueInspector) describeHolders(c *call, reports []broker.ConsumerReport
 			Internal: id == "" && !r.Suspended, Offline: r.Suspended,
 			Held: r.Held, HeldBytes: r.HeldBytes, OldestMs: r.Oldest.Milliseconds(),
 		}
-		if id != "" && manages(q.service.options.Queues.Resolver, c.caller.login.User(), user) {
+		if id != "" && manages(s.options.Queues.Resolver, c.caller.login.User(), user) {
 			h.Connection = id
 			h.User = user
 			visible[id] = append(visible[id], h)
@@ -84,7 +81,7 @@ func (q queueInspector) describeHolders(c *call, reports []broker.ConsumerReport
 	if len(visible) == 0 {
 		return holders
 	}
-	for _, client := range q.service.options.Connections.Clients() {
+	for _, client := range s.options.Connections.Clients() {
 		for _, h := range visible[client.ID] {
 			if client.User == h.User { // a runtime can have returned as another user
 				h.Client = client.Client
@@ -97,11 +94,11 @@ func (q queueInspector) describeHolders(c *call, reports []broker.ConsumerReport
 }
 
 // findQueue returns the queue or subscription in the call's path, if the caller may browse it.
-func (q queueInspector) findQueue(c *call) (found foundQueue, refusal *response) {
+func (s *Service) findQueue(c *call) (found foundQueue, refusal *response) {
 	if strings.HasPrefix(c.name, "subscription:///") {
-		return q.findSubscription(c)
+		return s.findSubscription(c)
 	}
-	viewer := q.service.viewer(c)
+	viewer := s.viewer(c)
 	read, err := viewer.Resolver.Read(destinations.Native, c.name)
 	at := read.Destination
 	at.Routing = cmp.Or(at.Routing, address.Anycast)
@@ -126,8 +123,8 @@ func (q queueInspector) findQueue(c *call) (found foundQueue, refusal *response)
 }
 
 // findSubscription answers as if a subscription did not exist when the caller may browse none of its topics.
-func (q queueInspector) findSubscription(c *call) (found foundQueue, refusal *response) {
-	viewer := q.service.viewer(c)
+func (s *Service) findSubscription(c *call) (found foundQueue, refusal *response) {
+	viewer := s.viewer(c)
 	id, row, visible := viewer.FindSubscription(c.name)
 	if visible {
 		found.name = broker.QueueName{Subscription: id}

@@ -6,9 +6,6 @@ import (
 	"github.com/hyroute/hyroute/internal/roomwire"
 )
 
-// A remover takes whole logs out of the Store.
-type remover struct{ store *Store }
-
 // tombstoneCheck is the check value of a tombstone, an empty log that marks its room as permanently deleted. No secret
 // produces this value, so a node of version 0.3.0, which does not know tombstones, refuses writers too. compat(0.3.0)
 const tombstoneCheck = "deleted"
@@ -16,16 +13,15 @@ const tombstoneCheck = "deleted"
 // Delete removes the log of a request's room, whatever its secret. If q.ID is set, only the log with that ID is
 // removed. A tombstone stays.
 func (s *Store) Delete(q *roomwire.LogRequest) roomwire.LogAnswer {
-	return s.remover.removeIf(q.Room, func(x summary) bool { return !x.tombstone && (q.ID == 0 || q.ID == x.ID) })
+	return s.removeIf(q.Room, func(x summary) bool { return !x.tombstone && (q.ID == 0 || q.ID == x.ID) })
 }
 
 // AllowReuse lets a room have a log again after DeletePermanently.
 func (s *Store) AllowReuse(room string) roomwire.LogAnswer {
-	return s.remover.removeIf(room, func(x summary) bool { return x.tombstone })
+	return s.removeIf(room, func(x summary) bool { return x.tombstone })
 }
 
-func (rm remover) removeIf(room string, matches func(summary) bool) roomwire.LogAnswer {
-	s := rm.store
+func (s *Store) removeIf(room string, matches func(summary) bool) roomwire.LogAnswer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a := s.answer(s.log(room), room)
@@ -34,7 +30,7 @@ func (rm remover) removeIf(room string, matches func(summary) bool) roomwire.Log
 		return a
 	}
 	if x := at.head(); matches(x) {
-		rm.removeAndScrub(at)
+		s.removeAndScrub(at)
 		a = s.answer(nil, room)
 		a.Deleted = true
 	} else if !x.tombstone {
@@ -44,19 +40,17 @@ func (rm remover) removeIf(room string, matches func(summary) bool) roomwire.Log
 }
 
 // removeAndScrub deletes a log on request. Its bytes leave the disk as soon as those of an erased entry.
-func (rm remover) removeAndScrub(at *slot) {
-	s := rm.store
+func (s *Store) removeAndScrub(at *slot) {
 	s.storage.journal.Hold()
 	defer s.storage.journal.Release()
 	if !at.head().tombstone {
 		s.storage.erasures.note(&s.storage, at.log == nil || at.log.inBlobs > 0)
 	}
-	rm.remove(at)
+	s.remove(at)
 }
 
 // remove deletes a log. It reads nothing from the disk, even for an offloaded log.
-func (rm remover) remove(at *slot) {
-	s := rm.store
+func (s *Store) remove(at *slot) {
 	room := at.room
 	j := s.storage.journal
 	if l := at.log; l != nil {
@@ -96,7 +90,7 @@ func (s *Store) DeletePermanently(room, user string) (roomwire.LogAnswer, error)
 		return a, nil
 	default: // this frees space, so no limit applies
 		s.storage.journal.Hold()
-		s.remover.removeAndScrub(old)
+		s.removeAndScrub(old)
 		a.Deleted = true
 	}
 	defer s.storage.journal.Release()

@@ -46,7 +46,7 @@ func (s *Store) Erase(
 func (s *Store) scrubRemoved(room string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	err := s.retainer.shedTrimmed(room)
+	err := s.shedTrimmed(room)
 	s.storage.erasures.note(&s.storage, true)
 	return s.makeRoom(err)
 }

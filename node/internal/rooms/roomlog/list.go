@@ -67,7 +67,7 @@ func (s *Store) rooms(prefix, after string) iter.Seq[string] {
 func (s *Store) describe(room string) (Description, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	at, _ := s.retainer.retain(room)
+	at, _ := s.retain(room)
 	if at == nil {
 		return Description{}, false
 	}

@@ -85,7 +85,7 @@ func (all *outlines) excerpt(q *roomwire.LogRequest) (*log, rangeReader, error) 
 
 // summaryOf reports false unless the room has a log that is not loaded.
 func (all *outlines) summaryOf(room string) (x summary, ok bool) {
-	if at, _ := all.store.retainer.retain(room); at != nil && at.log == nil {
+	if at, _ := all.store.retain(room); at != nil && at.log == nil {
 		return at.head(), true
 	}
 	return x, false

@@ -28,7 +28,7 @@ func (s *Store) Read(q *roomwire.LogRequest, reserve func(bytes int) error) (roo
 		return roomwire.LogAnswer{}, nil, errors.New("last must be positive, and needs version 3")
 	}
 	for {
-		p, err := pageSelector{s}.selectPage(q)
+		p, err := s.selectPage(q)
 		if err != nil {
 			return roomwire.LogAnswer{}, nil, err
 		}
@@ -45,15 +45,12 @@ func (s *Store) Read(q *roomwire.LogRequest, reserve func(bytes int) error) (roo
 	}
 }
 
-// A pageSelector chooses what answers a read, fetch or find.
-type pageSelector struct{ store *Store }
-
-func (x pageSelector) selectPage(q *roomwire.LogRequest) (*page, error) {
-	s := x.store
+// selectPage chooses what answers a read, fetch or find.
+func (s *Store) selectPage(q *roomwire.LogRequest) (*page, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if q.Do == roomwire.LogFind {
-		return x.find(q)
+		return s.findEntry(q)
 	}
 	l, blob, err := s.view(q)
 	p := &page{answer: s.answer(l, q.Room), blob: blob, records: q.Version >= roomwire.LogVersionHistory}
@@ -104,9 +101,8 @@ func (p *page) fetch(l *log, q *roomwire.LogRequest) error {
 	return nil
 }
 
-// find returns a page with the entry that has the request's writer and number, if the log has it.
-func (x pageSelector) find(q *roomwire.LogRequest) (*page, error) {
-	s := x.store
+// findEntry returns a page with the entry that has the request's writer and number, if the log has it.
+func (s *Store) findEntry(q *roomwire.LogRequest) (*page, error) {
 	open := func() (*log, error) { return s.open(q) }
 	l, found, err := search{open: open, matches: hasEntry(q), limit: 1}.run(&s.mu)
 	p := &page{answer: s.answer(l, q.Room), blob: s.loader.readerOf(l), records: true, batches: found}

@@ -8,9 +8,6 @@ import (
 	"github.com/hyroute/hyroute/node/destinations"
 )
 
-// A retainer applies the rules of retention to the Store's logs.
-type retainer struct{ store *Store }
-
 const retentionSweep = time.Minute // each use of a log also applies its retention
 
 // tooOld reports whether t is more than the log's maxAge and a further extra time ago.
@@ -30,8 +27,7 @@ func (l *log) hasExpired(r destinations.RoomLog) bool {
 
 // retain applies the retention to a room's log, as far as that is possible without reading the disk. at is nil if the
 // room has no log afterwards. trim reports that an offloaded log must be loaded to be trimmed.
-func (rt retainer) retain(room string) (at *slot, trim bool) {
-	s := rt.store
+func (s *Store) retain(room string) (at *slot, trim bool) {
 	at = s.index.find(room)
 	r := s.retention(room)
 	var expired bool
@@ -50,15 +46,14 @@ func (rt retainer) retain(room string) (at *slot, trim bool) {
 		s.storage.journal.Hold()
 		defer s.storage.journal.Release()
 		s.storage.erasures.noteDeferred(&s.storage)
-		s.remover.remove(at)
+		s.remove(at)
 		return nil, false
 	}
 	return at, trim
 }
 
-// sweep applies the retention to all logs periodically, and when the disk is full, until ctx ends.
-func (rt retainer) sweep(ctx context.Context) {
-	s := rt.store
+// sweepRetention applies the retention to all logs periodically, and when the disk is full, until ctx ends.
+func (s *Store) sweepRetention(ctx context.Context) {
 	for tick := time.Tick(retentionSweep); ; {
 		select {
 		case <-tick:
@@ -69,8 +64,8 @@ func (rt retainer) sweep(ctx context.Context) {
 		silent := false
 		for room := range s.rooms("", "") {
 			s.mu.Lock()
-			if _, trim := rt.retain(room); trim && !silent {
-				silent = errors.Is(rt.trimOffloaded(room, (*log).sparse), ErrUnavailable)
+			if _, trim := s.retain(room); trim && !silent {
+				silent = errors.Is(s.trimOffloaded(room, (*log).sparse), ErrUnavailable)
 			}
 			s.mu.Unlock()
 			if ctx.Err() != nil {
@@ -82,14 +77,13 @@ func (rt retainer) sweep(ctx context.Context) {
 
 // trimOffloaded trims an offloaded log by changing only its summary, which works on a full disk. If wasteful then
 // holds, the log returns to the journal, and later gets a smaller blob.
-func (rt retainer) trimOffloaded(room string, wasteful func(*log) bool) error {
-	s := rt.store
+func (s *Store) trimOffloaded(room string, wasteful func(*log) bool) error {
 	l, err := s.loader.load(room)
 	if l == nil {
 		return err
 	}
 	defer s.loader.unload(l)
-	if at, _ := rt.retain(room); at == nil || !wasteful(l) {
+	if at, _ := s.retain(room); at == nil || !wasteful(l) {
 		return nil
 	}
 	return s.loader.change(func() error {
@@ -105,8 +99,7 @@ func (rt retainer) trimOffloaded(room string, wasteful func(*log) bool) error {
 }
 
 // shedTrimmed discards the blob of a room's log if that has trimmed entries, which no scrub would remove from it.
-func (rt retainer) shedTrimmed(room string) error {
-	s := rt.store
+func (s *Store) shedTrimmed(room string) error {
 	at := s.index.find(room)
 	switch {
 	case at == nil:
@@ -116,7 +109,7 @@ func (rt retainer) shedTrimmed(room string) error {
 	case at.log == nil && (at.head().start == 0 || at.head().SnapshotBytes > 0):
 		return nil
 	}
-	return rt.trimOffloaded(room, (*log).hasTrimmedInBlob)
+	return s.trimOffloaded(room, (*log).hasTrimmedInBlob)
 }
 
 func (l *log) hasTrimmedInBlob() bool {

@@ -12,7 +12,7 @@ const cacheSweep = time.Second
 func (s *Store) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
-	tasks.Go(func() { s.retainer.sweep(ctx) })
+	tasks.Go(func() { s.sweepRetention(ctx) })
 	policy := s.storage.policy
 	if s.storage.journal != nil {
 		tasks.Go(func() { s.runStorage(ctx) })

@@ -77,7 +77,7 @@ func (c scrubber) scrubDeferred(ctx context.Context) error {
 	began := time.Now()
 	for room := range s.rooms("", "") {
 		s.mu.Lock()
-		err := s.retainer.shedTrimmed(room)
+		err := s.shedTrimmed(room)
 		s.mu.Unlock()
 		if errors.Is(err, ErrDamaged) { // only a deletion helps, and the other logs must not wait for that
 			s.storage.erasures.logger.Warn("a damaged log may keep trimmed entries on the disk", "room", room)

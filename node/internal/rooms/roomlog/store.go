@@ -70,8 +70,6 @@ type Store struct {
 	loader    loader
 	outlines  outlines
 	offloader offloader
-	remover   remover
-	retainer  retainer
 	sweepNow  chan struct{}
 }
 
@@ -86,8 +84,6 @@ func New(o Options) *Store {
 	for place := range places {
 		s.storage.erasures.wake[place] = make(chan struct{}, 1)
 	}
-	s.remover = remover{store: s}
-	s.retainer = retainer{store: s}
 	s.catchUps = catchUps{}
 	s.waits.byRoom = map[string]*wait{}
 	s.outlines = outlines{store: s, byRoom: map[string]*outline{}}
@@ -293,12 +289,12 @@ func (s *Store) Snapshot(q *roomwire.LogRequest, user string, part []byte) (room
 // open returns the log of a request's room, or nil if there is none. It fails if the request's position is not in the
 // log or its secret is wrong. It releases the lock while it loads an offloaded log.
 func (s *Store) open(q *roomwire.LogRequest) (*log, error) {
-	at, _ := s.retainer.retain(q.Room)
+	at, _ := s.retain(q.Room)
 	if at != nil && at.log == nil {
 		if _, err := s.loader.load(q.Room); err != nil {
 			return nil, err
 		}
-		at, _ = s.retainer.retain(q.Room)
+		at, _ = s.retain(q.Room)
 	}
 	var l *log
 	if at != nil {
@@ -383,7 +379,7 @@ func (s *Store) restore() (err error) {
 		return err
 	}
 	if at := s.index.find(markerRoom); at != nil { // compat(0.6.0): a released node has offloaded the marker
-		s.remover.remove(at)
+		s.remove(at)
 		s.storage.erasures.noteDeferred(&s.storage)
 		s.storage.erasures.note(&s.storage, true)
 	}
