@@ -19,6 +19,7 @@ func TestLayersImportOnlyThePortAndWireFormats(t *testing.T) {
 	allowed := []string{
 		"host/internal/layer", "internal/feedwire", "internal/pacing", "internal/roomwire", "runtime/address",
 		"runtime/message", "internal/congestion", "internal/nonblocking", "internal/positions", "host/internal/feed",
+		"internal/sendbatch",
 	}
 	clock := regexp.MustCompile(`\btime\.(Now|Since|Until|After|AfterFunc|NewTimer|NewTicker|Tick|Sleep)\(`)
 	for _, name := range []string{"layer", "feed", "queues", "rooms", "rooms/stored", "streams"} {

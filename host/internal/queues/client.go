@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/internal/positions"
+	"github.com/hyroute/hyroute/internal/sendbatch"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -111,7 +112,7 @@ func (cl *Client) Send(ctx context.Context, request *message.DestinationRequest,
 
 // SendBatch is Send for a body with several messages. It also returns how many of them the node has taken.
 func (cl *Client) SendBatch(ctx context.Context, request *message.DestinationRequest, body []byte) (int, error) {
-	request.Do = sendBatch
+	request.Do = sendbatch.Operation
 	request.ID = rand.Text()
 	answer, err := cl.Ask(ctx, request, body)
 	if err == nil {

@@ -14,9 +14,14 @@ import (
 func (c *Consumer) Close(ctx context.Context, forget bool) error {
 	limited, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
-	return c.close(ctx, forget, func() {
+	wait := func() {
 		c.client.work.Await(limited, func() bool { return c.handlers <= 1 })
-	})
+	}
+	requested, err := c.close(ctx, forget, wait)
+	if requested {
+		wait()
+	}
+	return err
 }
 
 // CloseAndWait ends the consumer, and waits until its handlers have returned and the node has their results.
@@ -28,7 +33,7 @@ func (c *Consumer) CloseAndWait(ctx context.Context) error {
 			return settled || c.client.closed
 		})
 	}
-	err := c.close(ctx, false, wait)
+	_, err := c.close(ctx, false, wait)
 	wait() // also if the consumer was closed already
 	if !settled {
 		return layer.WaitError(ctx, c.client.port)
@@ -36,22 +41,19 @@ func (c *Consumer) CloseAndWait(ctx context.Context) error {
 	return err
 }
 
-// close calls wait outside c.closed, where it would block a handler that it waits for and that closes the consumer too.
-func (c *Consumer) close(ctx context.Context, forget bool, wait func()) (err error) {
+// close stops the deliveries, and reports whether this call was the one that asked the node to end the consumer. It
+// calls wait outside c.closed, where it would block a handler that it waits for and that closes the consumer too.
+func (c *Consumer) close(ctx context.Context, forget bool, wait func()) (requested bool, err error) {
 	c.closing.Store(true)
 	c.stop()
 	if !c.nodeKeepsJobs.Load() { // compat(0.8.0): such a node keeps only one
 		wait()
 	}
-	requested := false
 	c.closed.Do(func() {
 		requested = true
 		err = c.requestClose(ctx, forget)
 	})
-	if requested {
-		wait()
-	}
-	return err
+	return requested, err
 }
 
 func (c *Consumer) requestClose(ctx context.Context, forget bool) error {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
+	"github.com/hyroute/hyroute/internal/sendbatch"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -17,9 +18,6 @@ const (
 	maxRetries = 30
 	retryDelay = 500 * time.Millisecond
 )
-
-// sendBatch is the operation of SendBatch. Package sendbatch has the format of its body.
-const sendBatch = "sendBatch"
 
 // reasonsByStatus supplies the reason for older nodes, which send only a status.
 var reasonsByStatus = map[uint64]string{
@@ -31,7 +29,7 @@ var newerOperations = map[string]string{
 	message.SendExtended:    "Values, Priority, Delay, MessageID, Type and Timestamp",
 	message.ConsumeExtended: "selectors",
 	"browse":                "browsing",
-	sendBatch:               "batches",
+	sendbatch.Operation:     "batches",
 }
 
 // untilWithdrawn is the sliding deadline of a request that its context bounds. The core withdraws no request that has
@@ -105,7 +103,7 @@ func (cl *Client) withDeadline(
 }
 
 func isSend(request *message.DestinationRequest) bool {
-	return request.Do == "send" || request.Do == message.SendExtended || request.Do == sendBatch
+	return request.Do == "send" || request.Do == message.SendExtended || request.Do == sendbatch.Operation
 }
 
 // pause returns the delay before retrying after an error that may be due to a restart or failover of the node. It
