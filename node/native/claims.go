@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/broker"
+	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -81,8 +82,8 @@ func (l *lostJobs) expire() {
 	l.byKey = nil
 }
 
-func newClaimKey(r *request, number uint64) claimKey {
-	return claimKey{r.runtime, r.login.User().ID(), number}
+func newClaimKey(runtime address.Address, user *destinations.User, number uint64) claimKey {
+	return claimKey{runtime, user.ID(), number}
 }
 
 // holds reports whether the client's consumer at an address has an unsettled job with this number.
@@ -105,7 +106,7 @@ func (l *lostJobs) acceptLate(r *request, c *client) {
 	if c != nil && c.holds(r.To, r.Delivery) { // an ordinary result does not take the lock that all clients share
 		return
 	}
-	claim := l.take(newClaimKey(r, r.Delivery))
+	claim := l.take(newClaimKey(r.runtime, r.login.User(), r.Delivery))
 	if r.Do == "accept" {
 		claim.Accept()
 	}
@@ -115,7 +116,7 @@ func (l *lostJobs) acceptLate(r *request, c *client) {
 // fails is kept, because the client may still finish first.
 func (l *lostJobs) resumeJobs(r *request, cons *consumer) {
 	for _, number := range r.Running[:min(len(r.Running), maxWindow)] {
-		key := newClaimKey(r, number)
+		key := newClaimKey(r.runtime, r.login.User(), number)
 		claim := l.take(key)
 		if d := claim.Resume(cons.source); d != nil {
 			cons.session.adopt(number, d)

@@ -30,7 +30,7 @@ func (c *client) close(cons *consumer, request *message.DestinationRequest) {
 	cons.sender().assumeReceipts()
 	if cons.session != nil {
 		kept := cons.session.keep(setOf(append(request.Running, request.Delivery)))
-		if kept && !forget && (cons.shared || cons.durable) {
+		if kept && !forget && cons.hasJobs() {
 			return
 		}
 	}
@@ -115,7 +115,7 @@ func (cons *consumer) judgeJobs() map[*broker.Delivery]broker.Blame {
 	cons.session.mu.Unlock()
 	if cons.interrupted == nil {
 		for _, j := range jobs {
-			key := claimKey{cons.client.runtime, cons.client.login.User().ID(), j.number}
+			key := newClaimKey(cons.client.runtime, cons.client.login.User(), j.number)
 			cons.service.lostJobs.add(key, broker.ClaimOf(j.Delivery))
 		}
 		return cons.blameForLoss(jobs)

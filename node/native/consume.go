@@ -114,6 +114,7 @@ func (r *request) startConsumer(
 		window: min(cmp.Or(max(r.Credit, 0), defaultWindow), maxWindow), guard: guard,
 		address: to, passive: r.Passive, ofTopic: from.Routing == address.Multicast, lease: newLease(),
 		observes: r.Observe, survived: r.Epoch != 0,
+		ofTemporaryQueue: from.Temporary && from.Routing == address.Anycast,
 	}
 	cons.notesRetained.Store(r.NotesRetained)
 	cons.losses.cons = cons

@@ -38,6 +38,9 @@ type consumer struct {
 	reading *reading // nil unless its deliveries have positions
 	transit transit
 
+	// A temporary queue is the client's own, so nobody else could take its messages.
+	ofTemporaryQueue bool
+
 	// An observer's subscription is always a cache, like a parked one, so that it holds up nobody.
 	observes bool
 

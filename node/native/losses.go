@@ -20,7 +20,7 @@ type lossReporter struct {
 // revision returns message.DestinationAnswer.Revision, and has a passive client ask again when that changes.
 func (l *lossReporter) revision() uint64 {
 	cons := l.cons
-	if !cons.ofTopic && !cons.ofTemporaryQueue() {
+	if !cons.ofTopic && !cons.ofTemporaryQueue {
 		return 0
 	}
 	losses := broker.LossesOf(cons.source)
@@ -69,6 +69,13 @@ func (l *lossReporter) noteProgress() {
 	}
 }
 
+// noteRecreated records that the node had forgotten the consumer's temporary queue, with whatever was sent to it.
+func (l *lossReporter) noteRecreated() {
+	if losses := broker.LossesOf(l.cons.source); losses != nil && l.cons.ofTemporaryQueue {
+		losses.Revise()
+	}
+}
+
 // lossBefore returns message.DestinationDelivery.Revision. It is for Deliver.
 func (l *lossReporter) lossBefore(d *broker.Delivery) uint64 {
 	if !l.marks {
@@ -81,7 +88,7 @@ func (l *lossReporter) lossBefore(d *broker.Delivery) uint64 {
 func (l *lossReporter) missed(revision uint64, confirms bool) bool {
 	cons := l.cons
 	losses := broker.LossesOf(cons.source)
-	if losses != nil && cons.ofTemporaryQueue() {
+	if losses != nil && cons.ofTemporaryQueue {
 		return losses.Untold()
 	}
 	if losses == nil || !cons.durable {

@@ -1,7 +1,6 @@
 package native
 
 import (
-	"strings"
 	"time"
 
 	"github.com/hyroute/hyroute/node/auth"
@@ -28,7 +27,7 @@ func (s *Service) depart(c *client, since time.Time) {
 	for _, cons := range c.consumers {
 		if cons.parked == nil && cons.reading.canResume() {
 			cons.reading.leave(since)
-		} else if (cons.plain || cons.ofTemporaryQueue()) && cons.parked == nil {
+		} else if (cons.plain || cons.ofTemporaryQueue) && cons.parked == nil {
 			cons.park(since)
 		}
 		if cons.parked == nil || cons.closing.Load() { // a closing consumer is never renewed
@@ -45,16 +44,6 @@ func (s *Service) depart(c *client, since time.Time) {
 func (s *Service) leaveIfEmpty(c *client) {
 	if c.departed && c.subscriptions() == 0 {
 		s.leave(c)
-	}
-}
-
-// ofTemporaryQueue reports whether the queue is the client's own, so that nobody else could take its messages.
-func (cons *consumer) ofTemporaryQueue() bool { return strings.HasPrefix(cons.at, "temp-queue:") }
-
-// noteRecreated records that the node had forgotten the consumer's temporary queue, with whatever was sent to it.
-func (l *lossReporter) noteRecreated() {
-	if losses := broker.LossesOf(l.cons.source); losses != nil && l.cons.ofTemporaryQueue() {
-		losses.Revise()
 	}
 }
 
