@@ -14,7 +14,7 @@ import (
 	"github.com/hyroute/hyroute/internal/testbed/process"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
-	"github.com/hyroute/hyroute/node/turn"
+	"github.com/hyroute/hyroute/internal/turnrest"
 )
 
 // startCoturn runs coturn with a shared secret, and returns its URL.
@@ -84,8 +84,9 @@ func TestCoturnWithASharedSecret(t *testing.T) {
 
 	t.Run("expired credentials are refused", func(t *testing.T) {
 		for lifetime, works := range map[time.Duration]bool{time.Hour: true, -time.Minute: false} {
-			issued, _ := turn.NewExternal([]string{url}, secret, lifetime).Issue("ann")
-			result := icecheck.Check(t.Context(), []icecheck.Server{icecheck.Server(issued)}, timeouts.Short)[0][0]
+			name, password := turnrest.Issue([]byte(secret), "ann", lifetime)
+			issued := icecheck.Server{URLs: []string{url}, Username: name, Credential: password}
+			result := icecheck.Check(t.Context(), []icecheck.Server{issued}, timeouts.Short)[0][0]
 			const refusal = "refused the credentials, which expired"
 			if result.OK != works || !works && !strings.Contains(result.Failure.Text, refusal) {
 				t.Errorf("with a lifetime of %v: %+v, %+v", lifetime, result, result.Failure)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/drops"
+	"github.com/hyroute/hyroute/node/internal/queuestats"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 	"github.com/hyroute/hyroute/runtime/address"
 )
@@ -261,7 +262,7 @@ type SubscriptionState struct {
 	Durable bool     // the subscription remains when its client disconnects
 
 	Waiting, Held, Consumers int // as in State
-	Figures                  Figures
+	Figures                  queuestats.Figures
 }
 
 // UniqueName returns a name for the subscription that is the same on every node and after a restart. The name is a

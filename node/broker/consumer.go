@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/hyroute/hyroute/node/drops"
+	"github.com/hyroute/hyroute/node/internal/jobblame"
 )
 
 // consumer implements Consumer.
@@ -86,7 +87,7 @@ func (c *consumer) regainGroups() {
 func (c *consumer) Close() { c.close(nil) }
 
 // close removes the consumer. blame may be nil.
-func (c *consumer) close(blame func(*Delivery) Blame) {
+func (c *consumer) close(blame func(*Delivery) jobblame.Blame) {
 	q := c.queue
 	q.mu.Lock()
 	if c.closed {

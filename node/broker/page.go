@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hyroute/hyroute/node/internal/jobblame"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 	"github.com/hyroute/hyroute/node/internal/wallclock"
 )
@@ -116,7 +117,7 @@ func (p *page) descriptor(r *row) descriptor {
 		},
 		size: int(r[3]), expires: r[5], deliverAt: r[6], quotaSize: int(r[7]), attempt: int(r[11] >> 3),
 		priority: int(r[12] >> 3), again: r[12]&4 != 0, retained: r[12]&1 != 0, readySecond: r[13],
-		suspicion: uint8(r[11] & MaxSuspicion),
+		suspicion: uint8(r[11] & jobblame.MaxSuspicion),
 	}
 }
 

@@ -5,9 +5,6 @@ import (
 	"time"
 )
 
-// RatePeriod is how often a broker's owner calls AdvanceRates.
-const RatePeriod = 5 * time.Second
-
 // ratePeriods is how many periods a rate covers, including the current one.
 const ratePeriods = 3
 

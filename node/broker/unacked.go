@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/drops"
+	"github.com/hyroute/hyroute/node/internal/jobblame"
 )
 
 // unacked tracks deliveries until they are settled.
@@ -45,9 +46,9 @@ func (u *unacked) settle(d *Delivery, how Outcome) *deadLetter {
 	u.takeBack(d)
 	switch {
 	case how == Returned && d.seen.Load():
-		return u.requeue(d, c, Blamed)
+		return u.requeue(d, c, jobblame.Blamed)
 	case how == Returned:
-		return u.requeue(d, c, NoBlame)
+		return u.requeue(d, c, jobblame.None)
 	case how == Rejected:
 		return u.q.failed.add(d)
 	}
@@ -72,8 +73,8 @@ func (u *unacked) takeBack(d *Delivery) {
 
 // requeue puts a message back at its position in the queue. If the message has no attempts left, requeue returns the
 // resulting dead letter, if any.
-func (u *unacked) requeue(d *Delivery, from *consumer, blame Blame) *deadLetter {
-	tried := blame == Blamed
+func (u *unacked) requeue(d *Delivery, from *consumer, blame jobblame.Blame) *deadLetter {
+	tried := blame == jobblame.Blamed
 	q := u.q
 	settings := &d.charge.limits.settings
 	attempt := d.Attempt // d.Attempt must not change, because the previous consumer may still read it
@@ -92,8 +93,8 @@ func (u *unacked) requeue(d *Delivery, from *consumer, blame Blame) *deadLetter 
 	if d.WasDeclined() && !from.closed {
 		from.exclude(next)
 	}
-	if blame == Suspected {
-		next.suspicion = min(next.suspicion+1, MaxSuspicion)
+	if blame == jobblame.Suspected {
+		next.suspicion = min(next.suspicion+1, jobblame.MaxSuspicion)
 	}
 	pause := time.Duration(0)
 	if tried && !from.options.NoBackoff && !(from.options.PausesItself && q.options.ordered(d.Message)) {

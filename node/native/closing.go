@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hyroute/hyroute/node/broker"
+	"github.com/hyroute/hyroute/node/internal/jobblame"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -109,7 +110,7 @@ func (s *sessionSender) sentJobs() []job {
 
 // judgeJobs decides, for a consumer that ends, which of its unsettled messages count as failed. The client has either
 // left and named those that it has begun, or is lost.
-func (cons *consumer) judgeJobs() map[*broker.Delivery]broker.Blame {
+func (cons *consumer) judgeJobs() map[*broker.Delivery]jobblame.Blame {
 	cons.session.mu.Lock()
 	jobs := cons.session.sentJobs()
 	cons.session.mu.Unlock()
@@ -120,10 +121,10 @@ func (cons *consumer) judgeJobs() map[*broker.Delivery]broker.Blame {
 		}
 		return cons.blameForLoss(jobs)
 	}
-	blames := map[*broker.Delivery]broker.Blame{}
+	blames := map[*broker.Delivery]jobblame.Blame{}
 	for _, j := range jobs {
 		if cons.interrupted[j.number] {
-			blames[j.Delivery] = broker.Blamed
+			blames[j.Delivery] = jobblame.Blamed
 		} else {
 			j.Unseen()
 		}

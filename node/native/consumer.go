@@ -7,6 +7,7 @@ import (
 
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/jobblame"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -104,7 +105,7 @@ func (cons *consumer) end() {
 	broker.Retire(cons.source) // after Suspend, later messages of a group could overtake those that are held
 	blames := cons.judgeJobs()
 	cons.session.stop()
-	broker.CloseWithBlame(cons.source, func(d *broker.Delivery) broker.Blame { return blames[d] })
+	broker.CloseWithBlame(cons.source, func(d *broker.Delivery) jobblame.Blame { return blames[d] })
 }
 
 // Ended implements broker.EndReceiver. The client learns the cause when it renews the consumer.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/broker"
+	"github.com/hyroute/hyroute/node/internal/jobblame"
 )
 
 // When a client dies with several jobs, nobody knows which one killed it. They become suspects, and the next client
@@ -110,19 +111,19 @@ const (
 const extraSuspects = 64
 
 // blameForLoss decides which of the unsettled jobs of a lost client count as failed. jobs are in the order of sending.
-func (cons *consumer) blameForLoss(jobs []job) map[*broker.Delivery]broker.Blame {
+func (cons *consumer) blameForLoss(jobs []job) map[*broker.Delivery]jobblame.Blame {
 	if len(jobs) == 0 {
 		return nil
 	}
 	cons.noteCompany()
 	first := jobs[0].Delivery
 	alone := cons.company == noJobs || cons.company == otherJobs && first.Suspicion() > 0
-	if len(jobs) == 1 && alone || first.Suspicion() == broker.MaxSuspicion {
-		return map[*broker.Delivery]broker.Blame{first: broker.Blamed}
+	if len(jobs) == 1 && alone || first.Suspicion() == jobblame.MaxSuspicion {
+		return map[*broker.Delivery]jobblame.Blame{first: jobblame.Blamed}
 	}
-	blames := map[*broker.Delivery]broker.Blame{}
+	blames := map[*broker.Delivery]jobblame.Blame{}
 	for _, j := range jobs[:min(len(jobs), cons.session.sent.concurrency+extraSuspects)] {
-		blames[j.Delivery] = broker.Suspected
+		blames[j.Delivery] = jobblame.Suspected
 	}
 	return blames
 }

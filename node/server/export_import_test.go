@@ -23,6 +23,7 @@ import (
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
+	"github.com/hyroute/hyroute/node/internal/queuestats"
 	"github.com/hyroute/hyroute/node/internal/storage/archive"
 	"github.com/hyroute/hyroute/node/internal/storage/durable"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
@@ -127,7 +128,7 @@ func (n *testNode) contents() string {
 		}
 	}
 	for _, s := range b.Subscriptions() {
-		s.Figures = broker.Figures{Bytes: s.Figures.Bytes} // the others change with time
+		s.Figures = queuestats.Figures{Bytes: s.Figures.Bytes} // the others change with time
 		lines = append(lines, fmt.Sprint(s))
 		describe(must(b.Subscription(s.ID, broker.Settings{})).Browse())
 	}

@@ -23,6 +23,9 @@ import (
 	"github.com/hyroute/hyroute/node/internal/topics"
 )
 
+// ratePeriod is the step by which the window of the queues' rates moves.
+const ratePeriod = 5 * time.Second
+
 const (
 	sweepInterval = time.Minute // how often unused queues and topics are removed
 	lingerTimeout = 500 * time.Millisecond
@@ -109,7 +112,7 @@ func (q *queues) start(ctx context.Context, c *Config, storage *storage, runtime
 		}
 	})
 	q.group.Go(func() {
-		for sleep.For(q.ctx, broker.RatePeriod) == nil {
+		for sleep.For(q.ctx, ratePeriod) == nil {
 			q.broker.AdvanceRates()
 		}
 	})

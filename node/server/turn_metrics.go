@@ -20,8 +20,7 @@ func (l *listeners) collectTURN(out chan<- prometheus.Metric) {
 		gauge("turn_allocations_limit", "The number of ports in --turn-ports.", stats.Capacity)
 		counter("turn_allocations_created_total", "TURN allocations created.", stats.Created, nil)
 		for reason, count := range stats.Refusals {
-			counter("turn_refusals_total", "TURN allocations refused.", count,
-				prometheus.Labels{"reason": string(reason)})
+			counter("turn_refusals_total", "TURN allocations refused.", count, prometheus.Labels{"reason": reason})
 		}
 		for direction, bytes := range map[string]uint64{"to-peer": stats.ToPeers, "from-peer": stats.FromPeers} {
 			counter("turn_relayed_bytes_total", "Bytes through the relayed ports.", bytes,

@@ -14,7 +14,6 @@ import (
 	"github.com/hyroute/hyroute/internal/textfile"
 	"github.com/hyroute/hyroute/node"
 	"github.com/hyroute/hyroute/node/destinations"
-	"github.com/hyroute/hyroute/node/turn"
 )
 
 const (
@@ -127,7 +126,7 @@ func readTURNSecret(server destinations.TURNServer, keys turnKeys) (secret, key 
 
 func (e *externalTURN) issuers() (all []node.Issuer) {
 	for _, server := range e.servers {
-		all = append(all, turn.NewExternal(server.URLs, server.Secret, server.Lifetime))
+		all = append(all, externalIssuer(server))
 	}
 	return all
 }

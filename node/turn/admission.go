@@ -11,7 +11,7 @@ import (
 func (s *Server) authenticate(r *turn.RequestAttributes) (user string, key []byte, ok bool) {
 	user, key, refusal := s.secret.authenticate(r)
 	if refusal == "" && !s.isActive(user) {
-		refusal = RefusedLoginEnded
+		refusal = refusedLoginEnded
 	}
 	if refusal != "" && r.Method == stun.MethodAllocate {
 		s.usage.refused(refusal, r.SrcAddr, user)
@@ -29,7 +29,7 @@ func (s *Server) isActive(user string) bool {
 func (s *Server) authenticated(client, _ net.Addr, _, name, _, method string, ok bool) {
 	if !ok && method == stun.MethodAllocate.String() {
 		_, user, _ := readName(name)
-		s.usage.refused(RefusedCredentials, client, user)
+		s.usage.refused(refusedCredentials, client, user)
 	}
 }
 

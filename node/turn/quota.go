@@ -21,14 +21,14 @@ func newQuota(l Limits) *quota {
 }
 
 // check returns the quota that forbids another allocation, or "".
-func (q *quota) check(user string, from net.Addr) Refusal {
+func (q *quota) check(user string, from net.Addr) refusalReason {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	switch {
 	case q.users[user] >= q.limits.PerUser:
-		return RefusedUserQuota
+		return refusedUserQuota
 	case q.networks[network(from)] >= q.limits.PerAddress:
-		return RefusedAddressQuota
+		return refusedAddressQuota
 	}
 	return ""
 }

@@ -41,20 +41,20 @@ func (r *relays) Validate() error { return nil }
 // AllocatePacketConn opens a UDP socket on a port of the configured range.
 func (r *relays) AllocatePacketConn(c turn.AllocateListenerConfig) (net.PacketConn, net.Addr, error) {
 	if (c.Network == "udp4") != r.ip.Is4() {
-		r.refused(RefusedUnsupported, c.UserID)
+		r.refused(refusedUnsupported, c.UserID)
 		return nil, nil, fmt.Errorf("turn: no %s relay at %s", c.Network, r.ip)
 	}
 	socket, at, err := r.openInRange(c)
 	switch {
 	case errors.Is(err, errOpenFileLimit), errors.Is(err, syscall.EMFILE):
-		r.refused(RefusedOpenFiles, c.UserID)
+		r.refused(refusedOpenFiles, c.UserID)
 	case err != nil:
-		r.refused(RefusedPorts, c.UserID)
+		r.refused(refusedPorts, c.UserID)
 	}
 	return socket, at, err
 }
 
-func (r *relays) refused(reason Refusal, user string) {
+func (r *relays) refused(reason refusalReason, user string) {
 	r.usage.refused(reason, &r.listener.current.Load().client, user)
 }
 
@@ -131,7 +131,7 @@ var errOnlyUDP = errors.New("turn: only UDP is relayed")
 // AllocateListener refuses TCP allocations (RFC 6062). Data channels do not need them, and they would let clients open
 // connections to any host.
 func (r *relays) AllocateListener(c turn.AllocateListenerConfig) (net.Listener, net.Addr, error) {
-	r.refused(RefusedUnsupported, c.UserID)
+	r.refused(refusedUnsupported, c.UserID)
 	return nil, nil, errOnlyUDP
 }
 

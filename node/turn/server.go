@@ -13,6 +13,7 @@ import (
 	"github.com/pion/logging"
 	"github.com/pion/turn/v5"
 
+	"github.com/hyroute/hyroute/internal/turnrest"
 	"github.com/hyroute/hyroute/node"
 )
 
@@ -128,7 +129,7 @@ func (c *Config) fill() error {
 	if c.IP.IsValid() && (c.IP.IsUnspecified() || c.IP.IsMulticast()) {
 		return fmt.Errorf("turn: clients cannot reach the address %s", c.IP)
 	}
-	c.Limits.Lifetime = cmp.Or(c.Limits.Lifetime, defaultLifetime)
+	c.Limits.Lifetime = cmp.Or(c.Limits.Lifetime, turnrest.DefaultLifetime)
 	c.Limits.PerUser = cmp.Or(c.Limits.PerUser, 128)
 	c.Limits.PerAddress = cmp.Or(c.Limits.PerAddress, 512)
 	if c.Limits.Lifetime < 0 || c.Limits.PerUser < 0 || c.Limits.PerAddress < 0 {
@@ -151,7 +152,7 @@ func (s *Server) STUNPort() int {
 
 // Issue implements node.Issuer.
 func (s *Server) Issue(user string) (node.ICEServer, time.Duration) {
-	name, password := s.secret.issue(user, s.limits.Lifetime)
+	name, password := turnrest.Issue(s.secret.key, user, s.limits.Lifetime)
 	return node.ICEServer{URLs: s.urls, Username: name, Credential: password}, s.limits.Lifetime
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/pion/turn/v5"
 
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
+	"github.com/hyroute/hyroute/internal/turnrest"
 )
 
 var loopback = netip.MustParseAddr("127.0.0.1")
@@ -107,9 +108,9 @@ func TestTwoAllocationsMeet(t *testing.T) {
 
 func TestCredentials(t *testing.T) {
 	s := start(t, nil)
-	good, password := s.secret.issue("a", time.Minute)
-	late, latePassword := s.secret.issue("a", -time.Second)
-	other, otherPassword := newSecret("a.example").issue("a", time.Minute)
+	good, password := turnrest.Issue(s.secret.key, "a", time.Minute)
+	late, latePassword := turnrest.Issue(s.secret.key, "a", -time.Second)
+	other, otherPassword := turnrest.Issue(newSecret("a.example").key, "a", time.Minute)
 	for _, test := range []struct {
 		why, name, password string
 		ok                  bool
@@ -118,8 +119,8 @@ func TestCredentials(t *testing.T) {
 		{"run out", late, latePassword, false},
 		{"run out, and the time changed", good, latePassword, false},
 		{"of another server", other, otherPassword, false},
-		{"without a time", "a", s.secret.password("a"), false},
-		{"with a time that is none", "x:a", s.secret.password("x:a"), false},
+		{"without a time", "a", turnrest.Password(s.secret.key, "a"), false},
+		{"with a time that is none", "x:a", turnrest.Password(s.secret.key, "x:a"), false},
 	} {
 		_, err := dial(t, s, test.name, test.password).Allocate()
 		if (err == nil) != test.ok {
@@ -137,7 +138,7 @@ func TestCredentialsThatRunOutKeepWhatTheyMade(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The same key, later: as if a day had gone by.
-	late, password := s.secret.issue("a", -time.Second)
+	late, password := turnrest.Issue(s.secret.key, "a", -time.Second)
 	if user, _, ok := s.authenticate(&turn.RequestAttributes{Username: late, Realm: "a.example", Method: stun.MethodRefresh}); !ok || user != "a" {
 		t.Errorf("a refresh with credentials %s, %s is refused", late, password)
 	}

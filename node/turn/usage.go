@@ -10,30 +10,30 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// A Refusal is the reason why a client got no allocation.
-type Refusal string
+// A refusalReason says why a client got no allocation.
+type refusalReason string
 
 // The reasons for a refusal.
 const (
-	RefusedPorts        Refusal = "ports"
-	RefusedOpenFiles    Refusal = "open-files"
-	RefusedUserQuota    Refusal = "user-quota"
-	RefusedAddressQuota Refusal = "address-quota"
-	RefusedCredentials  Refusal = "credentials"
-	RefusedExpired      Refusal = "expired"
-	RefusedLoginEnded   Refusal = "login-ended"
-	RefusedUnsupported  Refusal = "unsupported"
+	refusedPorts        refusalReason = "ports"
+	refusedOpenFiles    refusalReason = "open-files"
+	refusedUserQuota    refusalReason = "user-quota"
+	refusedAddressQuota refusalReason = "address-quota"
+	refusedCredentials  refusalReason = "credentials"
+	refusedExpired      refusalReason = "expired"
+	refusedLoginEnded   refusalReason = "login-ended"
+	refusedUnsupported  refusalReason = "unsupported"
 )
 
-var refusalCauses = map[Refusal]string{
-	RefusedPorts:        "no port of --turn-ports is free",
-	RefusedOpenFiles:    "the node is at its open-file limit",
-	RefusedUserQuota:    "the runtime has as many allocations as it may have",
-	RefusedAddressQuota: "the client's network has as many allocations as it may have",
-	RefusedCredentials:  "the credentials are wrong, or come from another node or from before a restart",
-	RefusedExpired:      "the credentials have expired",
-	RefusedLoginEnded:   "the runtime is not logged in",
-	RefusedUnsupported:  "only UDP is relayed, and only in the IP version of --turn-ip",
+var refusalCauses = map[refusalReason]string{
+	refusedPorts:        "no port of --turn-ports is free",
+	refusedOpenFiles:    "the node is at its open-file limit",
+	refusedUserQuota:    "the runtime has as many allocations as it may have",
+	refusedAddressQuota: "the client's network has as many allocations as it may have",
+	refusedCredentials:  "the credentials are wrong, or come from another node or from before a restart",
+	refusedExpired:      "the credentials have expired",
+	refusedLoginEnded:   "the runtime is not logged in",
+	refusedUnsupported:  "only UDP is relayed, and only in the IP version of --turn-ip",
 }
 
 // The limits of the log.
@@ -46,12 +46,12 @@ const (
 
 // Stats describes the use of a Server.
 type Stats struct {
-	Allocations  int64              // open now
-	Capacity     int64              // the number of ports, and so the most allocations at a time
-	Created      uint64             // allocations since the start
-	Refusals     map[Refusal]uint64 // has every reason
-	ToPeers      uint64             // bytes that clients have sent through their allocations
-	FromPeers    uint64             // bytes that have arrived at allocations
+	Allocations  int64             // open now
+	Capacity     int64             // the number of ports, and so the most allocations at a time
+	Created      uint64            // allocations since the start
+	Refusals     map[string]uint64 // has every reason
+	ToPeers      uint64            // bytes that clients have sent through their allocations
+	FromPeers    uint64            // bytes that have arrived at allocations
 	STUNRequests uint64
 }
 
@@ -60,7 +60,7 @@ type usage struct {
 	logger             *slog.Logger
 	open               atomic.Int64
 	created            *event
-	refusals           map[Refusal]*event // does not change
+	refusals           map[refusalReason]*event // does not change
 	toPeers, fromPeers atomic.Uint64
 }
 
@@ -89,7 +89,7 @@ func (e *event) record(log func(string, ...any), text string, attributes ...any)
 }
 
 func newUsage(logger *slog.Logger) *usage {
-	u := &usage{logger: logger, created: newEvent(allocationLines), refusals: map[Refusal]*event{}}
+	u := &usage{logger: logger, created: newEvent(allocationLines), refusals: map[refusalReason]*event{}}
 	for reason := range refusalCauses {
 		u.refusals[reason] = newEvent(refusalLines)
 	}
@@ -105,7 +105,7 @@ func (u *usage) allocated(client net.Addr, user string, relayed net.Addr) {
 func (u *usage) released() { u.open.Add(-1) }
 
 // refused records a refusal. The user may be unverified text from the client.
-func (u *usage) refused(reason Refusal, client net.Addr, user string) {
+func (u *usage) refused(reason refusalReason, client net.Addr, user string) {
 	user = strings.ToValidUTF8(user[:min(len(user), maxLoggedUser)], "")
 	u.refusals[reason].record(u.logger.Warn, "TURN allocation refused", "reason", string(reason),
 		"error", refusalCauses[reason], "remote", client.String(), "runtime", user, "allocations", u.open.Load())
@@ -117,10 +117,10 @@ func (s *Server) Stats() Stats {
 	stats := Stats{
 		Allocations: u.open.Load(), Capacity: int64(s.ports.size()), Created: u.created.count.Load(),
 		ToPeers: u.toPeers.Load(), FromPeers: u.fromPeers.Load(), STUNRequests: s.listener.bindings.Load(),
-		Refusals: map[Refusal]uint64{},
+		Refusals: map[string]uint64{},
 	}
 	for reason, e := range u.refusals {
-		stats.Refusals[reason] = e.count.Load()
+		stats.Refusals[string(reason)] = e.count.Load()
 	}
 	return stats
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/pion/stun/v4"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/turnrest"
 )
 
 func TestEachRefusalIsCountedAndLogged(t *testing.T) {
@@ -21,19 +22,19 @@ func TestEachRefusalIsCountedAndLogged(t *testing.T) {
 	loggedOut := &oneLogin{}
 	loggedOut.ended.Store(true)
 
-	for reason, test := range map[Refusal]struct {
+	for reason, test := range map[refusalReason]struct {
 		change          func(*Config)
 		earlier         int // allocations
 		lifetime        time.Duration
 		passwordChanged string
 	}{
-		RefusedPorts:        {change: func(c *Config) { c.Ports = PortRange{port, port} }},
-		RefusedUserQuota:    {change: func(c *Config) { c.Limits.PerUser = 1 }, earlier: 1},
-		RefusedAddressQuota: {change: func(c *Config) { c.Limits.PerAddress = 1 }, earlier: 1},
-		RefusedLoginEnded:   {change: func(c *Config) { c.Users = loggedOut }},
-		RefusedUnsupported:  {change: func(c *Config) { c.IP = prefixes("::1/128")[0].Addr() }},
-		RefusedExpired:      {lifetime: -2 * time.Hour},
-		RefusedCredentials:  {passwordChanged: "x"},
+		refusedPorts:        {change: func(c *Config) { c.Ports = PortRange{port, port} }},
+		refusedUserQuota:    {change: func(c *Config) { c.Limits.PerUser = 1 }, earlier: 1},
+		refusedAddressQuota: {change: func(c *Config) { c.Limits.PerAddress = 1 }, earlier: 1},
+		refusedLoginEnded:   {change: func(c *Config) { c.Users = loggedOut }},
+		refusedUnsupported:  {change: func(c *Config) { c.IP = prefixes("::1/128")[0].Addr() }},
+		refusedExpired:      {lifetime: -2 * time.Hour},
+		refusedCredentials:  {passwordChanged: "x"},
 	} {
 		t.Run(string(reason), func(t *testing.T) {
 			var log testbed.Buffer
@@ -47,12 +48,12 @@ func TestEachRefusalIsCountedAndLogged(t *testing.T) {
 			for range test.earlier {
 				mustAllocate(t, s, "ann")
 			}
-			name, password := s.secret.issue("ann", time.Hour+test.lifetime)
+			name, password := turnrest.Issue(s.secret.key, "ann", time.Hour+test.lifetime)
 			if _, err := dial(t, s, name, password+test.passwordChanged).Allocate(); err == nil {
 				t.Fatal("the allocation was not refused")
 			}
 			for counted, count := range s.Stats().Refusals {
-				if (count > 0) != (counted == reason) {
+				if (count > 0) != (counted == string(reason)) {
 					t.Errorf("%d refusals for %s", count, counted)
 				}
 			}
@@ -108,11 +109,11 @@ func TestRefusalsAreLoggedAtALimitedRate(t *testing.T) {
 		var log testbed.Buffer
 		u := newUsage(slog.New(slog.NewTextHandler(&log, nil)))
 		for range 100 {
-			u.refused(RefusedCredentials, &net.UDPAddr{}, "")
+			u.refused(refusedCredentials, &net.UDPAddr{}, "")
 		}
-		u.refused(RefusedPorts, &net.UDPAddr{}, "")
+		u.refused(refusedPorts, &net.UDPAddr{}, "")
 		time.Sleep(logInterval)
-		u.refused(RefusedCredentials, &net.UDPAddr{}, "")
+		u.refused(refusedCredentials, &net.UDPAddr{}, "")
 		lines := strings.Split(strings.TrimSpace(log.String()), "\n")
 		if len(lines) != 3 || !strings.Contains(lines[1], "reason=ports") ||
 			!strings.HasSuffix(lines[2], "suppressed=99") {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/queuestats"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -18,7 +19,7 @@ const MQTTShare = "share"
 // A Row is a queue, a topic, or one topic of a subscription.
 type Row struct {
 	message.DestinationState
-	Figures broker.Figures
+	Figures queuestats.Figures
 	Key     string // orders the rows by name, and never changes
 }
 
