@@ -35,6 +35,8 @@ func TestPackagesSayWhetherTheyAreSupported(t *testing.T) {
 			comments[dir] += file.Doc.Text()
 		}
 	}
+	overview := comments["."]
+	delete(comments, ".")
 	for dir, comment := range comments {
 		if strings.Contains(comment, unsupportedMark) == slices.Contains(supported, dir) {
 			t.Errorf("%s must either be supported or say in its comment: %s", dir, unsupportedMark)
@@ -44,6 +46,9 @@ func TestPackagesSayWhetherTheyAreSupported(t *testing.T) {
 	for _, dir := range supported {
 		if !hasExample[dir] {
 			t.Errorf("%s has no runnable example", dir)
+		}
+		if !strings.Contains(overview, "["+module+"/"+dir+"]") {
+			t.Errorf("doc.go does not name %s", dir)
 		}
 		if !strings.Contains(manual, "`"+dir+"`") {
 			t.Errorf("docs/go.md does not name %s", dir)

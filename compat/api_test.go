@@ -48,6 +48,9 @@ func TestGoAPI(t *testing.T) {
 		t.Run(release.Name, func(t *testing.T) {
 			released := cached(t, release, "release.api", func(path string) { export(t, release, path) })
 			checkGoChanges(t, run(t, ".", apidiff, "-m", "-incompatible", released, current))
+			if release.Name == releases[len(releases)-1].Name {
+				checkGoAdditions(t, run(t, ".", apidiff, "-m", released, current))
+			}
 		})
 	}
 }

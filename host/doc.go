@@ -15,11 +15,12 @@
 // [Message]. A [Draft] is a message to send, and [Sent] has its outcome. [Room], [Queue] and [Topic] are the ways to
 // reach groups of programs. A failed call returns an [Error]. docs/go.md is the introduction.
 //
-// # Goroutines and locks
-//
 // The methods of a Runtime are safe for concurrent use. Listeners run on their own goroutines, outside the event loop.
+package host
+
+// Goroutines and locks
 //
-// Internally, the core (machine.Machine) makes all routing decisions, and an event loop (type loop) feeds it events and
+// The core (machine.Machine) makes all routing decisions, and an event loop (type loop) feeds it events and
 // carries out its effects. One goroutine at a time owns the loop, so the core and the loop's parts, such as outbox,
 // deliveries and transports, need no locks. Other goroutines reach them by adding inputs to the inbox, whose mutex also
 // guards the ownership. The owner is usually the loop's own goroutine. Without Options.Store and Options.Trace, a
@@ -28,4 +29,3 @@
 // Messages go from the loop to the listeners through each endpoint's mailbox. The mailbox has its own mutex, as do the
 // other types that are shared with the loop, such as Sent, nodeTable and watchers. The lock order on the receiving side
 // is receiver.mu, workerTable.mu, mailbox.mu, inbox.mu. docs/internals/runtime.md lists the loop's parts.
-package host
