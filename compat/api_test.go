@@ -205,16 +205,27 @@ func testTypeScriptAPI(t *testing.T, release, current testbed.Build) {
 }
 
 // TestProgramWithoutSchema compiles one program with the release and with this checkout.
-func TestProgramWithoutSchema(t *testing.T) { eachRelease(t, fourth, testProgramWithoutSchema) }
+func TestProgramWithoutSchema(t *testing.T) {
+	eachRelease(t, fourth, func(t *testing.T, release, current testbed.Build) {
+		compileWithBoth(t, release, current, "untyped.ts")
+	})
+}
 
-func testProgramWithoutSchema(t *testing.T, release, current testbed.Build) {
+// TestDoubles fails if a type gains a required member, and also if its double is given that member.
+func TestDoubles(t *testing.T) {
+	eachRelease(t, eighth, func(t *testing.T, release, current testbed.Build) {
+		compileWithBoth(t, release, current, "doubles.ts")
+	})
+}
+
+func compileWithBoth(t *testing.T, release, current testbed.Build, program string) {
 	for _, build := range []testbed.Build{release, current} {
 		dir := t.TempDir()
 		check(t, os.CopyFS(dir, os.DirFS(current.Path("web/test/types/testdata"))))
 		check(t, os.Mkdir(filepath.Join(dir, "node_modules"), 0o700))
 		check(t, os.Symlink(build.Path("web"), filepath.Join(dir, "node_modules/hyroute")))
 		run(t, dir, current.Path("web/node_modules/.bin/tsc"), "--noEmit", "--strict", "--target", "esnext",
-			"--module", "preserve", "--skipLibCheck", "untyped.ts")
+			"--module", "preserve", "--skipLibCheck", program)
 	}
 }
 
