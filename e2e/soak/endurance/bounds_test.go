@@ -1,5 +1,10 @@
 package endurance_test
 
+import (
+	"slices"
+	"testing"
+)
+
 // A bound replaces a number in the product's source, so that the product needs no option for this test.
 type bound struct {
 	folder string
@@ -58,4 +63,9 @@ var shortRetention = []bound{
 	constant("node/internal/protocol/httpapi", "keyLifetime", fewSeconds),
 	constant("node/internal/protocol/httpapi", "maxIdle", "time.Second / 2"),
 	constant("node/internal/protocol/httpapi", "sweepInterval", "time.Second"),
+}
+
+// This is a unit test, so that whoever renames or moves a bound learns it at once.
+func TestEachBoundMatchesTheSource(t *testing.T) {
+	readSources().shrink(t, slices.Concat(smallCaches, shortRetention))
 }

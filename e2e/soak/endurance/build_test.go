@@ -39,7 +39,9 @@ func readSources() sources {
 
 func inModule(path string) string { return must(filepath.Abs(filepath.Join(moduleRoot, path))) }
 
+// shrink ends the test unless each bound matches once. A run with the product's own value would report a false leak.
 func (all sources) shrink(t *testing.T, bounds []bound) {
+	var stale []string
 	for _, b := range bounds {
 		pattern := regexp.MustCompile("(" + b.before + `)[\w. *<]+(\(\))?`)
 		folder := inModule(b.folder)
@@ -51,8 +53,11 @@ func (all sources) shrink(t *testing.T, bounds []bound) {
 			}
 		}
 		if found != 1 {
-			t.Errorf("%s has %d matches of %#q, want 1", b.folder, found, b.before)
+			stale = append(stale, fmt.Sprintf("%s has %d matches of %#q, want 1", b.folder, found, b.before))
 		}
+	}
+	if len(stale) > 0 {
+		t.Fatalf("bounds_test.go does not fit the source:\n%s", strings.Join(stale, "\n"))
 	}
 }
 

@@ -42,6 +42,11 @@ const bounds = {
   "web/src/transport/signalling.ts": { maxEarly: few },
 };
 
+// The bundler never loads a file that has moved, so shrunkSource would not notice that its bounds are lost.
+for (const file of Object.keys(bounds)) {
+  assert.ok(existsSync(join(root, file)), `${file} has bounds, but does not exist`);
+}
+
 /** @param {string} file @returns {string} */
 function shrunkSource(file) {
   let source = readFileSync(join(tree, file), "utf8");
