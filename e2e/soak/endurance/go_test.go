@@ -181,7 +181,7 @@ func (s site) endure(t *testing.T, module []byte) {
 	w.repeat(s.rounds())
 	w.awaitRetention()
 	young := takeSample()
-	costs := w.measure(median)
+	costs := w.measure()
 
 	w.repeat(9 * s.rounds())
 	w.awaitRetention()

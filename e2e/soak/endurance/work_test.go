@@ -35,8 +35,8 @@ func (c work) isNear(young work) bool {
 // median leaves out the periodic tasks that fall into some rounds.
 func median(values []int64) int64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
-// measure returns the work of a round of each feature. pick chooses among the counts of several rounds.
-func (w *world) measure(pick func([]int64) int64) []work {
+// measure returns the work of a round of each feature.
+func (w *world) measure() []work {
 	taken := make([][]int64, len(w.features))
 	bytes := make([][]int64, len(w.features))
 	// In a fixed order, a periodic task or the clean-up after one feature could fall into every round of another.
@@ -52,19 +52,20 @@ func (w *world) measure(pick func([]int64) int64) []work {
 	}
 	var all []work
 	for i := range w.features {
-		all = append(all, work{pick(taken[i]), pick(bytes[i])})
+		all = append(all, work{median(taken[i]), median(bytes[i])})
 	}
 	return all
 }
 
 // checkWork fails if a round costs more than it did. Other work can only raise a count, so a high one is taken again.
+// Each attempt is a median, as young is: a minimum would hide a cost that grows in most rounds but not in all.
 func (w *world) checkWork(t *testing.T, young []work) {
 	if steps.Taken() == 0 {
 		t.Fatal("this build counts no steps; choose a site with -run TestGo/NAME")
 	}
-	old := w.measure(median)
+	old := w.measure()
 	for attempt := 1; attempt < workAttempts && !slices.EqualFunc(old, young, work.isNear); attempt++ {
-		for i, again := range w.measure(slices.Min) {
+		for i, again := range w.measure() {
 			old[i] = work{min(old[i].steps, again.steps), min(old[i].bytes, again.bytes)}
 		}
 	}
