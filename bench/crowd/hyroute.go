@@ -53,12 +53,8 @@ func (c *client) watch(ctx context.Context) {
 
 func (c *client) subscribe(ctx context.Context, name string, first bool) error {
 	if first {
-		c.crowd.addSender(func(text string) error {
-			// After a restart, the backend can wait behind the crowd for longer than the default deadline.
-			ctx, cancel := context.WithTimeout(ctx, roundLimit)
-			defer cancel()
-			return c.backend.Topic(name).Publish(ctx, text)
-		})
+		// The default deadline applies, so a run fails where an application's publish would expire behind the crowd.
+		c.crowd.addSender(func(text string) error { return c.backend.Topic(name).Publish(ctx, text) })
 	}
 	r := c.crowd.addReceiver(&c.told)
 	_, err := c.runtime.Topic(name).Subscribe(ctx, func(m *host.Delivered) error {
