@@ -23,7 +23,7 @@ var allowedAdditions = []struct {
 		"Cursor", "ForwardDeadLetters", "Hold", "HoldHistory", "PositionOf",
 	}},
 	{"node/broker", "it is a parameter of Hold.Pin", []string{"Absence"}},
-	{"node/broker", "the broker both uses them and has the types of their fields, so a move would make a cycle", []string{
+	{"node/broker", "their fields have the broker's types, so a move would make an import cycle", []string{
 		"ConsumerReport", "Inspection", "QueueName", "Report",
 	}},
 	{"node/destinations", "it reads the resolver's private rules", []string{"RefusesWhenFull"}},

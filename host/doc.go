@@ -20,11 +20,11 @@ package host
 
 // Goroutines and locks
 //
-// The core (machine.Machine) makes all routing decisions, and an event loop (type loop) feeds it events and
-// carries out its effects. One goroutine at a time owns the loop, so the core and the loop's parts, such as outbox,
-// deliveries and transports, need no locks. Other goroutines reach them by adding inputs to the inbox, whose mutex also
-// guards the ownership. The owner is usually the loop's own goroutine. Without Options.Store and Options.Trace, a
-// goroutine that sends, receives or reads from the network may run an idle loop itself.
+// The core (machine.Machine) makes all routing decisions, and an event loop (type loop) feeds it events and carries out
+// its effects. One goroutine at a time owns the loop, so the core and the loop's parts, such as outbox, deliveries and
+// transports, need no locks. Other goroutines reach them by adding inputs to the inbox, whose mutex also guards the
+// ownership. The owner is usually the loop's own goroutine. Without Options.Store and Options.Trace, a goroutine that
+// sends, receives or reads from the network may run an idle loop itself.
 //
 // Messages go from the loop to the listeners through each endpoint's mailbox. The mailbox has its own mutex, as do the
 // other types that are shared with the loop, such as Sent, nodeTable and watchers. The lock order on the receiving side
