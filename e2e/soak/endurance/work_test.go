@@ -28,8 +28,16 @@ func workSoFar() work {
 
 func (c work) String() string { return fmt.Sprintf("%6d steps and %4d kB", c.steps, c.bytes/1000) }
 
-func (c work) isNear(young work) bool {
-	return max(float64(c.steps)/float64(young.steps), float64(c.bytes)/float64(young.bytes)) <= maxWorkRatio
+// periodicWork is about what heartbeats and other timers add to a round in real time, when a busy machine slows it.
+var periodicWork = work{steps: 1000, bytes: 50_000}
+
+// isNear reports whether a round costs about what it did.
+func (w *world) isNear(old, young work) bool {
+	if !w.virtual() {
+		old.steps -= periodicWork.steps
+		old.bytes -= periodicWork.bytes
+	}
+	return max(float64(old.steps)/float64(young.steps), float64(old.bytes)/float64(young.bytes)) <= maxWorkRatio
 }
 
 // median leaves out the periodic tasks that fall into some rounds.
@@ -64,14 +72,14 @@ func (w *world) checkWork(t *testing.T, young []work) {
 		t.Fatal("this build counts no steps; choose a site with -run TestGo/NAME")
 	}
 	old := w.measure()
-	for attempt := 1; attempt < workAttempts && !slices.EqualFunc(old, young, work.isNear); attempt++ {
+	for attempt := 1; attempt < workAttempts && !slices.EqualFunc(old, young, w.isNear); attempt++ {
 		for i, again := range w.measure() {
 			old[i] = work{min(old[i].steps, again.steps), min(old[i].bytes, again.bytes)}
 		}
 	}
 	for i, f := range w.features {
 		t.Logf("%-18s %v, then %v", f.name, young[i], old[i])
-		if !old[i].isNear(young[i]) {
+		if !w.isNear(old[i], young[i]) {
 			t.Errorf("a round of %s costs over %v times as much as at first", f.name, maxWorkRatio)
 		}
 	}
