@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hyroute/hyroute/node/broker"
+	"github.com/hyroute/hyroute/node/internal/jobblame"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -30,7 +31,7 @@ func (c *client) close(cons *consumer, request *message.DestinationRequest) {
 	cons.sender().assumeReceipts()
 	if cons.session != nil {
 		kept := cons.session.keep(setOf(append(request.Running, request.Delivery)))
-		if kept && !forget && (cons.shared || cons.durable) {
+		if kept && !forget && cons.hasJobs() {
 			return
 		}
 	}
@@ -109,21 +110,21 @@ func (s *sessionSender) sentJobs() []job {
 
 // judgeJobs decides, for a consumer that ends, which of its unsettled messages count as failed. The client has either
 // left and named those that it has begun, or is lost.
-func (cons *consumer) judgeJobs() map[*broker.Delivery]broker.Blame {
+func (cons *consumer) judgeJobs() map[*broker.Delivery]jobblame.Blame {
 	cons.session.mu.Lock()
 	jobs := cons.session.sentJobs()
 	cons.session.mu.Unlock()
 	if cons.interrupted == nil {
 		for _, j := range jobs {
-			key := claimKey{cons.client.runtime, cons.client.login.User().ID(), j.number}
+			key := newClaimKey(cons.client.runtime, cons.client.login.User(), j.number)
 			cons.service.lostJobs.add(key, broker.ClaimOf(j.Delivery))
 		}
 		return cons.blameForLoss(jobs)
 	}
-	blames := map[*broker.Delivery]broker.Blame{}
+	blames := map[*broker.Delivery]jobblame.Blame{}
 	for _, j := range jobs {
 		if cons.interrupted[j.number] {
-			blames[j.Delivery] = broker.Blamed
+			blames[j.Delivery] = jobblame.Blamed
 		} else {
 			j.Unseen()
 		}

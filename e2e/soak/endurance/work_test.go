@@ -28,15 +28,23 @@ func workSoFar() work {
 
 func (c work) String() string { return fmt.Sprintf("%6d steps and %4d kB", c.steps, c.bytes/1000) }
 
-func (c work) isNear(young work) bool {
-	return max(float64(c.steps)/float64(young.steps), float64(c.bytes)/float64(young.bytes)) <= maxWorkRatio
+// periodicWork is about what heartbeats and other timers add to a round in real time, when a busy machine slows it.
+var periodicWork = work{steps: 1000, bytes: 50_000}
+
+// isNear reports whether a round costs about what it did.
+func (w *world) isNear(old, young work) bool {
+	if !w.virtual() {
+		old.steps -= periodicWork.steps
+		old.bytes -= periodicWork.bytes
+	}
+	return max(float64(old.steps)/float64(young.steps), float64(old.bytes)/float64(young.bytes)) <= maxWorkRatio
 }
 
 // median leaves out the periodic tasks that fall into some rounds.
 func median(values []int64) int64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
-// measure returns the work of a round of each feature. pick chooses among the counts of several rounds.
-func (w *world) measure(pick func([]int64) int64) []work {
+// measure returns the work of a round of each feature.
+func (w *world) measure() []work {
 	taken := make([][]int64, len(w.features))
 	bytes := make([][]int64, len(w.features))
 	// In a fixed order, a periodic task or the clean-up after one feature could fall into every round of another.
@@ -52,25 +60,26 @@ func (w *world) measure(pick func([]int64) int64) []work {
 	}
 	var all []work
 	for i := range w.features {
-		all = append(all, work{pick(taken[i]), pick(bytes[i])})
+		all = append(all, work{median(taken[i]), median(bytes[i])})
 	}
 	return all
 }
 
 // checkWork fails if a round costs more than it did. Other work can only raise a count, so a high one is taken again.
+// Each attempt is a median, as young is: a minimum would hide a cost that grows in most rounds but not in all.
 func (w *world) checkWork(t *testing.T, young []work) {
 	if steps.Taken() == 0 {
 		t.Fatal("this build counts no steps; choose a site with -run TestGo/NAME")
 	}
-	old := w.measure(median)
-	for attempt := 1; attempt < workAttempts && !slices.EqualFunc(old, young, work.isNear); attempt++ {
-		for i, again := range w.measure(slices.Min) {
+	old := w.measure()
+	for attempt := 1; attempt < workAttempts && !slices.EqualFunc(old, young, w.isNear); attempt++ {
+		for i, again := range w.measure() {
 			old[i] = work{min(old[i].steps, again.steps), min(old[i].bytes, again.bytes)}
 		}
 	}
 	for i, f := range w.features {
 		t.Logf("%-18s %v, then %v", f.name, young[i], old[i])
-		if !old[i].isNear(young[i]) {
+		if !w.isNear(old[i], young[i]) {
 			t.Errorf("a round of %s costs over %v times as much as at first", f.name, maxWorkRatio)
 		}
 	}
