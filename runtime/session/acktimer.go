@@ -22,8 +22,8 @@ func (a *ackTimer) dueBy(at uint64) {
 }
 
 // early reports whether enough has arrived since the last acknowledgement to send the next one early.
-func (a *ackTimer) early(t *Table) bool {
-	return a.chunks >= t.numbers.AckChunks || a.bytes >= t.numbers.AckBytes
+func (a *ackTimer) early(v *env) bool {
+	return a.chunks >= v.numbers.AckChunks || a.bytes >= v.numbers.AckBytes
 }
 
 // noteFlags records how soon the peer wants the chunks of a frame acknowledged.
@@ -34,38 +34,38 @@ func (a *ackTimer) noteFlags(h *frame.Header) {
 	}
 }
 
-func (a *ackTimer) chunkArrived(t *Table, length int) {
+func (a *ackTimer) chunkArrived(v *env, length int) {
 	a.chunks++
 	a.bytes += length
-	delay := t.numbers.AckDelay
+	delay := v.numbers.AckDelay
 	if a.lazy != 0 {
-		delay = max(delay, t.numbers.AckLater)
+		delay = max(delay, v.numbers.AckLater)
 	}
-	a.dueBy(t.now + delay)
+	a.dueBy(v.now + delay)
 }
 
 // frameArrived follows the last chunk of a frame. pending means that some received messages are not done.
-func (a *ackTimer) frameArrived(t *Table, pending bool) {
+func (a *ackTimer) frameArrived(v *env, pending bool) {
 	switch {
-	case !a.early(t):
+	case !a.early(v):
 	case pending:
-		a.dueBy(t.now + t.numbers.AckTaking) // wait briefly for the listeners, so that one frame carries seen and done
+		a.dueBy(v.now + v.numbers.AckTaking) // wait briefly for the listeners, so that one frame carries seen and done
 	default:
-		a.dueBy(t.now)
+		a.dueBy(v.now)
 	}
 }
 
 // doneAdvanced answers at once if the sender waits for a single message. In a burst, it spaces acknowledgements out.
-func (a *ackTimer) doneAdvanced(t *Table, before, after uint64, pending bool) {
+func (a *ackTimer) doneAdvanced(v *env, before, after uint64, pending bool) {
 	switch {
-	case !pending && a.early(t), before < a.asked && a.asked <= after:
-		a.dueBy(t.now)
+	case !pending && a.early(v), before < a.asked && a.asked <= after:
+		a.dueBy(v.now)
 	case a.lazy.coversAfter(before):
-		a.dueBy(t.now + t.numbers.AckLater)
+		a.dueBy(v.now + v.numbers.AckLater)
 	case a.chunks > 1:
-		a.dueBy(max(t.now, a.sentAt+t.numbers.AckStream))
+		a.dueBy(max(v.now, a.sentAt+v.numbers.AckStream))
 	default:
-		a.dueBy(max(t.now, a.sentAt+t.numbers.AckPause))
+		a.dueBy(max(v.now, a.sentAt+v.numbers.AckPause))
 	}
 }
 

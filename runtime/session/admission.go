@@ -1,6 +1,6 @@
 package session
 
-import "github.com/hyroute/hyroute/runtime/order"
+import "github.com/hyroute/hyroute/runtime/frame"
 
 // Admission decides whether a new session fits (session.md 4.8). A full table does not take a connected peer's session
 // away, because that peer's next message would fail as after a restart. It gives the newcomer a session that is over
@@ -17,122 +17,129 @@ const (
 	manyLanes = 64
 )
 
-// admission is the state of a Table's limits on sessions.
+// admission applies a table's limits on sessions.
 type admission struct {
-	overLimit  int    // sessions that only refuse messages
-	added      int    // sessions that were created since the last sweep
+	*env
+	peers    *peerIndex
+	sessions *sessionIndex
+	sweeper  *sweeper
+
 	nextSearch uint64 // see searchRate
 }
 
-// session returns the session with that key, creating it if necessary. It returns nil if there is no room.
-func (p *peer) session(t *Table, key Key) *Session {
+// sessionOf returns the session that a frame belongs to, or nil if there is no room. If a short frame matches no
+// session, all of the peer's sessions answer with a hello; one is created if there is none.
+func (a *admission) sessionOf(p *peer, h *frame.Header) *Session {
+	if h.Long {
+		return a.sessionForFrame(p, Key{CarrierSet(h.Hello.Set), h.Hello.Lane})
+	}
+	if s := p.withTag(h.Tag); s != nil {
+		if s.in.overLimit {
+			return a.sessionForFrame(p, s.key) // there may be room by now
+		}
+		return s
+	}
+	if len(p.sessions) == 0 {
+		return a.sessionForFrame(p, Key{Set: Relay | Direct})
+	}
+	a.work.touch(p)
+	for _, s := range p.sessions[1:] {
+		s.handshake.scheduleHello()
+	}
+	return p.sessions[0]
+}
+
+// session returns the peer's session with that key, creating it if necessary. It returns nil if there is no room.
+func (a *admission) session(p *peer, key Key) *Session {
 	if s := p.withKey(key); s != nil && !s.in.overLimit {
 		return s
 	}
-	hasRoom := t.makeRoom(p)
+	hasRoom := a.makeRoom(p)
 	if !hasRoom {
-		t.forgetIfUnused(p)
+		a.peers.forgetIfUnused(p)
 		return nil
 	}
-	return p.admit(t, key)
+	return a.admit(p, key)
 }
 
 // sessionForPost is like session, but a full table still has room for a peer that it has admitted. The answer to that
 // peer's request may need a session of its own.
-func (p *peer) sessionForPost(t *Table, key Key) *Session {
-	s := p.session(t, key)
-	if s != nil || len(p.sessions) >= t.numbers.PeerSessions {
+func (a *admission) sessionForPost(p *peer, key Key) *Session {
+	s := a.session(p, key)
+	if s != nil || len(p.sessions) >= a.numbers.PeerSessions {
 		return s
 	}
 	for _, other := range p.sessions {
 		if !other.in.overLimit {
-			return p.admit(t, key)
+			return a.admit(p, key)
 		}
 	}
 	return nil
 }
 
 // admit creates the session with that key, or ends its refusals.
-func (p *peer) admit(t *Table, key Key) *Session {
+func (a *admission) admit(p *peer, key Key) *Session {
 	s := p.withKey(key)
 	if s == nil {
-		return p.addSession(t, key)
+		return a.addSession(p, key)
 	}
-	s.in.setOverLimit(t, false)
+	a.sessions.setOverLimit(s, false)
 	return s
 }
 
 // sessionForFrame is like session, but returns one that is over the limit if there is no room. It returns nil if there
 // is no room even for that.
-func (p *peer) sessionForFrame(t *Table, key Key) *Session {
-	if s := p.session(t, key); s != nil {
+func (a *admission) sessionForFrame(p *peer, key Key) *Session {
+	if s := a.session(p, key); s != nil {
 		return s
 	}
 	if s := p.withKey(key); s != nil {
 		return s
 	}
-	hasRoom := t.makeRoomToRefuse()
+	hasRoom := a.makeRoomToRefuse()
 	if !hasRoom {
 		return nil
 	}
-	s := p.addSession(t, key)
-	s.in.setOverLimit(t, true)
+	s := a.addSession(p, key)
+	a.sessions.setOverLimit(s, true)
 	return s
 }
 
-func (p *peer) addSession(t *Table, key Key) *Session {
-	t.peers[p.url] = p // a forgotten session may have been this peer's last
-	s := newSession(t, p, key)
-	t.server.count(p, -1)
-	p.sessions = append(p.sessions, s)
-	t.server.count(p, 1)
-	t.sessions.Put(s.id, s)
-	t.admission.added++
-	if t.tooManyDormant(t.sessions.Len()) && t.admission.added >= t.sessions.Len()/evictedShare {
-		t.sweepDue = true
-	}
+func (a *admission) addSession(p *peer, key Key) *Session {
+	s := a.sessions.add(p, key)
+	a.sweeper.sessionAdded()
 	return s
-}
-
-func (in *receiveHalf) setOverLimit(t *Table, over bool) {
-	if in.overLimit {
-		t.admission.overLimit--
-	}
-	in.overLimit = over
-	if over {
-		t.admission.overLimit++
-	}
 }
 
 // makeRoom drops sessions if a new one with p would exceed a limit. It reports whether there is room.
-func (t *Table) makeRoom(p *peer) bool {
-	if len(p.sessions) >= t.numbers.PeerSessions {
-		evicted := t.evict(p.sessions, (*Session).unused)
+func (a *admission) makeRoom(p *peer) bool {
+	if len(p.sessions) >= a.numbers.PeerSessions {
+		evicted := a.evict(p.sessions, (*Session).unused)
 		if !evicted {
 			return false
 		}
 	}
-	if t.full() && t.now >= t.admission.nextSearch {
-		t.admission.nextSearch = t.now + uint64(t.sessions.Len()/searchRate)
-		candidates := evictable(t.sessions.Values(), t.expendable)
-		t.forgetOldest(candidates, min(len(candidates), 1+t.sessions.Len()/evictedShare))
+	if a.full() && a.now >= a.nextSearch {
+		a.nextSearch = a.now + uint64(a.sessions.byID.Len()/searchRate)
+		candidates := evictable(a.sessions.byID.Values(), a.expendable)
+		a.sessions.forgetOldest(candidates, min(len(candidates), 1+a.sessions.byID.Len()/evictedShare))
 	}
-	return !t.full()
+	return !a.full()
 }
 
-func (t *Table) full() bool {
-	return !t.server.enabled && t.sessions.Len()-t.admission.overLimit >= t.numbers.Sessions
+func (a *admission) full() bool {
+	return !a.server.enabled && a.sessions.byID.Len()-a.sessions.overLimit >= a.numbers.Sessions
 }
 
 // makeRoomToRefuse is makeRoom for a session that is over the limit.
-func (t *Table) makeRoomToRefuse() bool {
-	if t.server.enabled {
+func (a *admission) makeRoomToRefuse() bool {
+	if a.server.enabled {
 		return false // a server charges each session to its node's budget
 	}
-	if t.admission.overLimit < t.numbers.Sessions/overLimitShare {
+	if a.sessions.overLimit < a.numbers.Sessions/overLimitShare {
 		return true
 	}
-	return t.evict(t.sessions.Values(), func(s *Session) bool { return s.in.overLimit && !s.awaited() })
+	return a.evict(a.sessions.byID.Values(), func(s *Session) bool { return s.in.overLimit && !s.awaited() })
 }
 
 // unused reports whether dropping the session would lose nothing that anybody waits for now.
@@ -141,14 +148,14 @@ func (s *Session) unused() bool { return s.idle() || s.peer.gone && !s.awaited()
 // expendable reports whether a full table may drop the session. Either its peer has left or takes ever new lanes, or
 // the session has been unused for so long that the peer sends a restart probe before its next message. Even then, a
 // peer that is known to be connected keeps its default lane.
-func (t *Table) expendable(s *Session) bool {
+func (a *admission) expendable(s *Session) bool {
 	if s.in.overLimit || !s.unused() {
 		return false
 	}
 	if s.finished() {
 		return true
 	}
-	probesFirst := t.now >= s.lastUse+probeAfterIdle+retryTime
+	probesFirst := a.now >= s.lastUse+probeAfterIdle+retryTime
 	return probesFirst && (s.key.Lane != "" || !s.peer.watched())
 }
 
@@ -172,9 +179,9 @@ func (p *peer) watched() bool {
 }
 
 // evict drops the least recently used of the sessions that may go, and reports whether there were any.
-func (t *Table) evict(sessions []*Session, mayGo func(*Session) bool) bool {
+func (a *admission) evict(sessions []*Session, mayGo func(*Session) bool) bool {
 	candidates := evictable(sessions, mayGo)
-	t.forgetOldest(candidates, (len(candidates)+evictedShare-1)/evictedShare)
+	a.sessions.forgetOldest(candidates, (len(candidates)+evictedShare-1)/evictedShare)
 	return len(candidates) > 0
 }
 
@@ -189,24 +196,3 @@ func evictable(sessions []*Session, mayGo func(*Session) bool) (candidates []*Se
 
 // carriesPings reports whether the session must stay, because the PINGs of the peer's data channels need one.
 func (s *Session) carriesPings() bool { return len(s.peer.channels) > 0 && s == s.peer.sessions[0] }
-
-// finishedWeight is how much faster a finished session ages. A peer that is just reconnecting still keeps its session.
-const finishedWeight = 256
-
-// weightedAge returns how long the session counts as unused.
-func (t *Table) weightedAge(s *Session) uint64 {
-	age := t.now - min(s.lastUse, t.now)
-	if s.finished() {
-		return age * finishedWeight
-	}
-	return age
-}
-
-// forgetOldest drops the count sessions of a list that count as unused for longest.
-func (t *Table) forgetOldest(list []*Session, count int) {
-	order.Sort(len(list), func(i, j int) bool {
-		a, b := t.weightedAge(list[i]), t.weightedAge(list[j])
-		return a > b || a == b && list[i].id < list[j].id
-	}, func(i, j int) { list[i], list[j] = list[j], list[i] })
-	t.forget(list[:count])
-}

@@ -25,8 +25,8 @@ type bulk struct {
 }
 
 // backlog returns how many bytes wait for the path. Bytes that wait because a listener is slow do not count.
-func (tx *transmitter) backlog(t *Table) int {
-	if !tx.session.hasChunkReady(t) && tx.out.unseenCost <= tx.out.sendWindow(t) {
+func (tx *transmitter) backlog(v *env) int {
+	if !tx.session.hasChunkReady(v) && tx.out.unseenCost <= tx.out.sendWindow(v) {
 		return tx.out.unseenCost
 	}
 	return tx.out.unseenCost + tx.out.unnumbered()
@@ -36,17 +36,17 @@ func (tx *transmitter) backlog(t *Table) int {
 func (b *bulk) bar(barred bool) { b.barred = barred }
 
 // update decides whether the session is bulk, and reports whether its backlog is large enough for that.
-func (b *bulk) update(t *Table, s *Session) bool {
+func (b *bulk) update(v *env, s *Session) bool {
 	least := bulkLasts
-	if t.now >= b.until {
+	if v.now >= b.until {
 		b.until = 0
 		least = bulkBegins
 	}
 	switch {
 	case b.barred || s.handshake.superseded || s.key.Set != Relay|Direct:
 		b.until = 0
-	case s.tx.backlog(t) >= least:
-		b.until = t.now + bulkLinger
+	case s.tx.backlog(v) >= least:
+		b.until = v.now + bulkLinger
 		return true
 	}
 	return false
@@ -80,26 +80,26 @@ func (b *bulk) choose(p *peer, usual pathList) (use pathList, why string) {
 }
 
 // holds reports whether the session must wait before it sends on path pt, to stay within the relay's granted rate.
-func (b *bulk) holds(t *Table, pt *path) bool {
-	return b.paced && pt.relay != nil && t.now < pt.relay.grant.readyAt()
+func (b *bulk) holds(v *env, pt *path) bool {
+	return b.paced && pt.relay != nil && v.now < pt.relay.grant.readyAt()
 }
 
 // sent charges a frame of the given size to the grant, and measures the path's delay by PING if necessary. timed says
 // whether the frame's acknowledgement will measure that delay.
-func (b *bulk) sent(t *Table, pt *path, size uint64, timed bool) {
+func (b *bulk) sent(v *env, pt *path, size uint64, timed bool) {
 	if b.paced && pt.relay != nil {
-		pt.relay.grant.spend(t.now, size)
+		pt.relay.grant.spend(v.now, size)
 	}
 	if !timed || b.paced && pt.peer.race.running {
-		pt.timeByPing(t)
+		pt.timeByPing(v)
 	}
 }
 
 // wake returns when a paced session stops being bulk or may send again.
-func (b *bulk) wake(t *Table, use pathList) uint64 {
+func (b *bulk) wake(v *env, use pathList) uint64 {
 	at := b.until
 	for _, pt := range use {
-		if pt != nil && b.holds(t, pt) {
+		if pt != nil && b.holds(v, pt) {
 			at = earlier(at, pt.relay.grant.readyAt())
 		}
 	}
@@ -108,9 +108,9 @@ func (b *bulk) wake(t *Table, use pathList) uint64 {
 
 // FasterRelay returns the stub of the relay that carries bulk data to the peer because it is faster, or 0.
 func (t *Table) FasterRelay(url address.Address) uint64 {
-	if p := t.peers[url]; p != nil {
+	if p := t.peers.byURL[url]; p != nil {
 		for _, s := range p.sessions {
-			if pt := s.tx.preferred(t); s.tx.bulk.moved && pt != nil && pt.relay != nil {
+			if pt := s.tx.preferred(&t.env); s.tx.bulk.moved && pt != nil && pt.relay != nil {
 				return pt.relay.stub
 			}
 		}
@@ -119,11 +119,11 @@ func (t *Table) FasterRelay(url address.Address) uint64 {
 }
 
 // preferred returns the session's preferred path, taking the race into account, or nil.
-func (tx *transmitter) preferred(t *Table) *path {
+func (tx *transmitter) preferred(v *env) *path {
 	if _, relay := tx.session.peer.racePaths(); tx.bulk.moved && relay != nil {
 		return relay
 	}
-	return tx.session.peer.choose(t, tx.session.key.Set)[0]
+	return tx.session.peer.choose(v, tx.session.key.Set)[0]
 }
 
 func (b *bulk) snapshot(c *snapshot.Codec, p *peer) {

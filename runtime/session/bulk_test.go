@@ -89,7 +89,7 @@ func TestAFileTakesTheFasterPath(t *testing.T) {
 func TestASlowRaceWaitsLongerForMoreConnections(t *testing.T) {
 	x := newTransfer(paths{direct: transport{50, 120, 200}, relay: transport{50, 500, 100}, grant: 20e6})
 	table := x.ends[0].table
-	for stub := range table.channels {
+	for stub := range table.channels.byStub {
 		table.ChannelParallel(stub, false, true)
 	}
 	if took := x.send(4<<20, "files"); took > 15_000 || slices.Contains(x.reasons(), Faster) {
@@ -101,7 +101,7 @@ func TestTheRelayDoesNotWinWhileTheChannelTriesMoreConnections(t *testing.T) {
 	x := newTransfer(longLink)
 	table := x.ends[0].table
 	setTrying := func(trying bool) {
-		for stub := range table.channels {
+		for stub := range table.channels.byStub {
 			table.ChannelParallel(stub, false, trying)
 		}
 	}

@@ -38,7 +38,7 @@ func TestOldSessionsOfAbsentPeersAreLimited(t *testing.T) {
 		p.now += sweepEvery
 		s.Advance(p.now)
 		p.run(0)
-		if got := s.sessions.Len(); got != want {
+		if got := s.sessions.byID.Len(); got != want {
 			t.Errorf("absent %t: %d sessions, want %d", absent, got, want)
 		}
 		post(1000, "0") // the oldest
@@ -58,7 +58,7 @@ func TestOldLanesAreLimitedInACompactTable(t *testing.T) {
 	p.now += sweepEvery
 	s.Advance(p.now)
 	p.run(0)
-	if got := s.sessions.Len(); got != s.numbers.DormantLanes {
+	if got := s.sessions.byID.Len(); got != s.numbers.DormantLanes {
 		t.Errorf("%d sessions, want %d", got, s.numbers.DormantLanes)
 	}
 }

@@ -34,7 +34,7 @@ func walkWithLanes(t *testing.T, seed uint64, unindexed int) (trace []string) {
 		table.Advance(p.now)
 		switch draw.IntN(40) {
 		case 0, 1:
-			if len(p.sides[0].channels)+len(p.sides[1].channels) == 0 {
+			if len(p.sides[0].channels.byStub)+len(p.sides[1].channels.byStub) == 0 {
 				p.channel()
 			}
 		case 2:
@@ -80,7 +80,7 @@ func TestPastLanesAreNotVisited(t *testing.T) {
 		p.until(p.now + 1000)
 	}
 	for i, table := range p.sides {
-		if active := table.peers[p.urls[1-i]].active(); len(active) != 1 || len(p.got[1]) != 300 {
+		if active := table.peers.byURL[p.urls[1-i]].active(); len(active) != 1 || len(p.got[1]) != 300 {
 			t.Errorf("side %d visits %d sessions after %d messages", i, len(active), len(p.got[1]))
 		}
 	}
@@ -94,7 +94,7 @@ func visit(t *testing.T, table *Table, number int) {
 		t.Fatalf("visitor %d: %s", number, reason)
 	}
 	table.runFor(10)
-	table.Notice(serverStub, table.relay(serverStub).out[url], frame.NoticeNoRuntime)
+	table.Notice(serverStub, table.relays.findOrAdd(serverStub).out[url], frame.NoticeNoRuntime)
 	table.runFor(20_000)
 }
 
@@ -103,13 +103,13 @@ func TestVanishedPeersGiveUpTheirSessionsAndHandles(t *testing.T) {
 	numbers.Sessions = 100
 	table := New(numberedRuntime(t, 0), 1_800_000_000_000, random.New(1), numbers)
 	table.RelayOpened(serverStub)
-	quiet := table.peer(numberedRuntime(t, 1), serverStub).session(table, Key{Set: Relay})
-	home := table.relay(serverStub)
-	handle := home.handle(table, quiet.peer.url)
+	quiet := table.admission.session(table.peer(numberedRuntime(t, 1), serverStub), Key{Set: Relay})
+	home := table.relays.findOrAdd(serverStub)
+	handle := home.handle(&table.env, quiet.peer.url)
 	for number := range 1000 {
 		visit(t, table, 2+number)
 	}
-	if table.sessions.Get(quiet.id) == nil || home.out[quiet.peer.url] != handle {
+	if table.sessions.byID.Get(quiet.id) == nil || home.out[quiet.peer.url] != handle {
 		t.Error("visitors displaced a peer that is connected")
 	}
 	if len(home.out) > minReusedHandles {
@@ -148,11 +148,11 @@ func TestServerLimitsDepartedPeersByBytesAndAge(t *testing.T) {
 	}
 	table.Shed(3 * each)
 	table.runFor(1)
-	if table.DepartedBytes() != 7*each || table.peers[numberedRuntime(t, 3)] != nil {
+	if table.DepartedBytes() != 7*each || table.peers.byURL[numberedRuntime(t, 3)] != nil {
 		t.Errorf("%d bytes are left, want those of the last seven peers", table.DepartedBytes())
 	}
 	table.runFor(serverRetention)
-	if table.DepartedBytes() != 0 || len(table.peers)+len(table.relay(serverStub).out) != 0 || table.Wake() != 0 {
-		t.Errorf("%d peers, %d bytes or a timer outlast the retention", len(table.peers), table.DepartedBytes())
+	if table.DepartedBytes() != 0 || len(table.peers.byURL)+len(table.relays.findOrAdd(serverStub).out) != 0 || table.Wake() != 0 {
+		t.Errorf("%d peers, %d bytes or a timer outlast the retention", len(table.peers.byURL), table.DepartedBytes())
 	}
 }

@@ -26,7 +26,7 @@ func blockedFanOut() *Table {
 		to := address.MustParse(fmt.Sprint("runtime://d/peer", i))
 		m := Message{Msg: i + 1, From: table.self, To: to, Size: fanOutSize, Deadline: 30_000}
 		table.Post(to, Key{Set: Relay}, relayStub, m)
-		table.peers[to].relays[0].flight.Measured = 16 * fanOutSize // known to be fast, so that a message is one frame
+		table.peers.byURL[to].relays[0].flight.Measured = 16 * fanOutSize // known to be fast, so that a message is one frame
 	}
 	table.Flush()
 	return table
@@ -63,7 +63,7 @@ func TestFanOutVisitsFewPeersInEachStep(t *testing.T) {
 				table.Blocked(relayStub, false)
 			}
 			table.Flush()
-			visited := len(table.spareDirty)
+			visited := len(table.work.spare)
 			learning := step == 0 && strings.HasPrefix(name, "old") // an old format does not say what the peers wait for
 			if visited > 16 && !learning || step > fanOutPeers {
 				t.Fatalf("%s: step %d visits %d peers", name, step, visited)
@@ -88,10 +88,10 @@ func TestAForgottenPeerLeavesTheRelayQueue(t *testing.T) {
 		table.Advance(table.now + longestGap)
 	}
 	table.Flush()
-	table.touch(table.inOrder()[0])
-	table.sweep()
+	table.work.touch(table.peers.inOrder()[0])
+	table.sweeper.sweep()
 	table.Flush()
-	if left := table.relays[0].waiting.len(); left != 0 {
+	if left := table.relays.all[0].waiting.len(); left != 0 {
 		t.Errorf("%d peers still wait", left)
 	}
 }

@@ -326,7 +326,7 @@ func TestScenario24LargeMessageCutTwice(t *testing.T) {
 	m.ends[0].post(size, 60_000, "files", 0)
 	m.arm(m.ends[0])
 	m.runUntil(m.now + size/3/12_500)
-	stream := m.ends[0].table.peers[m.ends[0].peer].sessions[1]
+	stream := m.ends[0].table.peers.byURL[m.ends[0].peer].sessions[1]
 	k.stop(true) // the channel dies in silence
 	for limit := m.now + 60_000; sent < size*2/3; {
 		if m.now > limit {

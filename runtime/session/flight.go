@@ -44,32 +44,32 @@ func (m *sentFrame) lazy() bool { return m.Bytes == 0 }
 // frames. The transport limits each connection's queue itself, and small frames overtake the large ones that wait.
 const parallelRepair = 600
 
-func (f *flight) limit(t *Table) int { return f.Limit(&t.congestion) }
-func (f *flight) inFlight() int      { return int(f.sentBytes - f.clearedBytes) }
-func (f *flight) full(t *Table) bool { return f.inFlight() >= f.limit(t) }
+func (f *flight) limit(v *env) int { return f.Limit(&v.congestion) }
+func (f *flight) inFlight() int    { return int(f.sentBytes - f.clearedBytes) }
+func (f *flight) full(v *env) bool { return f.inFlight() >= f.limit(v) }
 
 // crowdedFrames is more frames than a few quiet sessions and a whole limit of bulk data have in flight.
 const crowdedFrames = 64
 
 // crowded reports whether many small frames fill the limit. Quiet sessions must then wait too: hundreds of
 // them would build a queue that outlasts the lease.
-func (f *flight) crowded(t *Table) bool {
-	return len(f.frames) >= crowdedFrames && f.full(t)
+func (f *flight) crowded(v *env) bool {
+	return len(f.frames) >= crowdedFrames && f.full(v)
 }
 
 // stuck reports whether the limit is filled by repeated chunks, so that only a PING can confirm their arrival.
-func (f *flight) stuck(t *Table) bool { return len(f.frames) == 0 && f.full(t) }
+func (f *flight) stuck(v *env) bool { return len(f.frames) == 0 && f.full(v) }
 
 // awaitsRoom reports whether the limit holds back a link that has not shown to be slow. The usual delay of an
 // acknowledgement would leave that link idle.
-func (f *flight) awaitsRoom(t *Table) bool {
-	return len(f.frames) > 0 && f.full(t) && f.limit(t) >= t.numbers.FirstFlight
+func (f *flight) awaitsRoom(v *env) bool {
+	return len(f.frames) > 0 && f.full(v) && f.limit(v) >= v.numbers.FirstFlight
 }
 
 // sent counts a frame.
-func (f *flight) sent(t *Table, size int) {
+func (f *flight) sent(v *env, size int) {
 	if f.inFlight() < congestion.SmallMessage { // nothing may ever confirm the bytes of the last PING
-		f.since = t.now
+		f.since = v.now
 	}
 	f.sentBytes += uint64(size)
 }
@@ -77,7 +77,7 @@ func (f *flight) sent(t *Table, size int) {
 // timeFrame records that a frame with chunks up to number was sent on path pt, and reports whether its acknowledgement
 // will confirm it. That holds only for the first and only copy of a chunk. With two copies, an acknowledgement does not
 // show which arrived, so timeFrame also drops the other paths' records of these chunks.
-func (tx *transmitter) timeFrame(t *Table, pt *path, number uint64, lazy bool) bool {
+func (tx *transmitter) timeFrame(v *env, pt *path, number uint64, lazy bool) bool {
 	alone := true
 	for i := range tx.cursors {
 		cur := &tx.cursors[i]
@@ -92,7 +92,7 @@ func (tx *transmitter) timeFrame(t *Table, pt *path, number uint64, lazy bool) b
 		}
 	}
 	f := &pt.flight
-	sample := congestion.Sample{At: t.now, Since: f.since}
+	sample := congestion.Sample{At: v.now, Since: f.since}
 	if !lazy {
 		sample.Bytes = f.inFlight()
 	}
@@ -121,8 +121,8 @@ func (f *flight) loseAll() {
 
 // timedOut is loseAll for a session's timeout, unless all bytes are recent. The lanes of a path time out one after
 // another, and each would otherwise put another whole limit in flight.
-func (f *flight) timedOut(t *Table) {
-	if t.now >= f.since+t.numbers.MinRTO/2 {
+func (f *flight) timedOut(v *env) {
+	if v.now >= f.since+v.numbers.MinRTO/2 {
 		f.loseAll()
 	}
 }
@@ -134,34 +134,34 @@ func (f *flight) restart() {
 }
 
 // overflowed halves the limit and caps its growth for Numbers.Rebase, after the node's buffer was full.
-func (f *flight) overflowed(t *Table) {
-	f.SetLimit(&t.congestion, max(f.limit(t)/2, min(f.limit(t), t.numbers.LeastFlight)))
-	f.ceiling = max(f.limit(t), t.numbers.MostFlight)
-	f.ceilingUntil = t.now + t.numbers.Rebase
+func (f *flight) overflowed(v *env) {
+	f.SetLimit(&v.congestion, max(f.limit(v)/2, min(f.limit(v), v.numbers.LeastFlight)))
+	f.ceiling = max(f.limit(v), v.numbers.MostFlight)
+	f.ceilingUntil = v.now + v.numbers.Rebase
 }
 
 // queued lowers the limit by one frame, which the node has reported as surplus. Unlike a delay, that report cannot be
 // due to others' traffic, a stall or a longer route.
-func (f *flight) queued(t *Table) {
-	f.SetLimit(&t.congestion, min(f.limit(t), f.inFlight())-f.frameSize(t))
+func (f *flight) queued(v *env) {
+	f.SetLimit(&v.congestion, min(f.limit(v), f.inFlight())-f.frameSize(v))
 	f.LateRounds = 0
-	f.queuedAt = t.now
-	f.ceiling = f.limit(t)
-	f.ceilingUntil = t.now + f.RoundTrip() + t.numbers.SlowStanding
+	f.queuedAt = v.now
+	f.ceiling = f.limit(v)
+	f.ceilingUntil = v.now + f.RoundTrip() + v.numbers.SlowStanding
 }
 
 // probed records that a data channel answered a large PING after took ms. If that was soon, the channel's delays are
 // due to losses and stalls, and its limit never falls below Numbers.LeastFlight.
-func (f *flight) probed(t *Table, took uint64) {
-	f.fast = f.fast || took <= f.Base+t.numbers.Lease/2
+func (f *flight) probed(v *env, took uint64) {
+	f.fast = f.fast || took <= f.Base+v.numbers.Lease/2
 	if !f.fast {
-		f.SetLimit(&t.congestion, min(f.limit(t), t.numbers.Probe/2))
+		f.SetLimit(&v.congestion, min(f.limit(v), v.numbers.Probe/2))
 	}
 }
 
 // confirmSeen records that the peer has seen a session's chunks up to number, and reports whether that confirmed a
 // frame on this path.
-func (pt *path) confirmSeen(t *Table, s *Session, number uint64) bool {
+func (pt *path) confirmSeen(v *env, s *Session, number uint64) bool {
 	f := &pt.flight
 	relayed := pt.relay != nil
 	last := -1
@@ -175,40 +175,40 @@ func (pt *path) confirmSeen(t *Table, s *Session, number uint64) bool {
 	}
 	m := f.frames[last]
 	f.frames = f.frames[:copy(f.frames, f.frames[last+1:])]
-	f.confirmBytes(t, m.sentBytes, m.At)
+	f.confirmBytes(v, m.sentBytes, m.At)
 	if m.lazy() {
 		return true
 	}
-	took := max(t.now-m.At, 1)
+	took := max(v.now-m.At, 1)
 	f.ackTime.add(took)
 	if relayed && len(pt.pings) == 0 { // after a timeout, an earlier acknowledgement may have been lost
 		pt.addRoundTrip(took)
 	}
-	s.demandSendWindow(t, f.applySample(t, m.Sample, relayed))
-	f.bound(t, s.peer)
+	s.demandSendWindow(v, f.applySample(v, m.Sample, relayed))
+	f.bound(v, s.peer)
 	return true
 }
 
 // applySample adjusts the limit, and returns how many bytes the link needs in flight.
-func (f *flight) applySample(t *Table, sample congestion.Sample, relayed bool) int {
+func (f *flight) applySample(v *env, sample congestion.Sample, relayed bool) int {
 	var transport uint64
 	if f.parallel {
 		transport = parallelRepair
 	} else if relayed { // on a data channel, such a queue would outlast the lease
-		transport = f.TCPDelay(&t.congestion, t.now, sample)
+		transport = f.TCPDelay(&v.congestion, v.now, sample)
 	}
-	f.Confirmed(&t.congestion, t.now, sample, transport)
+	f.Confirmed(&v.congestion, v.now, sample, transport)
 	// Twice the product of bandwidth and delay keeps the link full, and lets the rate double each round trip.
-	needed := uint64(sample.Bytes) * (2*f.RoundTrip() + transport) / max(t.now-sample.At, 1)
+	needed := uint64(sample.Bytes) * (2*f.RoundTrip() + transport) / max(v.now-sample.At, 1)
 	return int(min(needed, congestion.MaxLimit))
 }
 
 // confirmBytes records that the first sentBytes bytes have arrived. sent is when the last of them was sent.
-func (f *flight) confirmBytes(t *Table, sentBytes, sent uint64) {
+func (f *flight) confirmBytes(v *env, sentBytes, sent uint64) {
 	if sentBytes > f.clearedBytes {
 		f.confirmed += sentBytes - f.clearedBytes
 		f.clearedBytes = sentBytes
-		f.movedAt = t.now
+		f.movedAt = v.now
 		f.since = sent
 	}
 	if len(f.frames) > 0 {
@@ -217,31 +217,26 @@ func (f *flight) confirmBytes(t *Table, sentBytes, sent uint64) {
 }
 
 // bound keeps the limit below Numbers.MostFlight plus the growth of the peer's send windows, and below the ceiling.
-func (f *flight) bound(t *Table, p *peer) {
-	most := t.numbers.MostFlight
-	for _, s := range t.windows[sending].sessions {
-		if s.peer == p {
-			most += s.out.growth.extra
-		}
-	}
-	if t.now < f.ceilingUntil {
+func (f *flight) bound(v *env, p *peer) {
+	most := v.numbers.MostFlight + v.windows[sending].grownWith(p)
+	if v.now < f.ceilingUntil {
 		most = min(most, f.ceiling)
 	}
-	limit := min(f.limit(t), most)
+	limit := min(f.limit(v), most)
 	if f.fast {
-		limit = max(limit, t.numbers.LeastFlight)
+		limit = max(limit, v.numbers.LeastFlight)
 	}
-	f.SetLimit(&t.congestion, limit)
+	f.SetLimit(&v.congestion, limit)
 }
 
 // frameSize returns the size limit of a frame. Eight fill the limit, so that a slow link shows itself early. A data
 // channel that has shown its speed gets larger ones, which cost a browser less, and can take parallel connections.
-func (f *flight) frameSize(t *Table) int {
-	size := f.limit(t)/8 + 2*chunkCost
+func (f *flight) frameSize(v *env) int {
+	size := f.limit(v)/8 + 2*chunkCost
 	if f.fast {
-		size = max(f.limit(t)/2-t.numbers.FirstFlight, t.numbers.Frame/2+2*chunkCost)
+		size = max(f.limit(v)/2-v.numbers.FirstFlight, v.numbers.Frame/2+2*chunkCost)
 	}
-	return min(max(size, t.numbers.SlowFrame), t.numbers.LargeFrame)
+	return min(max(size, v.numbers.SlowFrame), v.numbers.LargeFrame)
 }
 
 func (f *flight) snapshot(c *snapshot.Codec) {

@@ -1,137 +1,171 @@
 package session
 
-// touch schedules the peer for the next Flush, after an event that may concern all its sessions.
-func (t *Table) touch(p *peer) {
-	p.lanes = nil
-	t.schedule(p)
-}
+import "github.com/hyroute/hyroute/runtime/agenda"
 
-// touchSession is touch for an event that concerns only one session.
-func (t *Table) touchSession(s *Session) {
-	if lanes := s.peer.lanes; lanes != nil {
-		lanes.activate(s)
-	}
-	t.schedule(s.peer)
-}
+// flusher visits the peers that have work or whose timer is due, and lets them send.
+type flusher struct {
+	*env
+	peers      *peerIndex
+	relays     *relayList
+	channels   *channelIndex
+	departures *departureQueue
 
-// schedule is touch for an event that does not concern idle sessions.
-func (t *Table) schedule(p *peer) {
-	if !p.dirty {
-		p.dirty = true
-		t.dirty = append(t.dirty, p)
-	}
-}
-
-// park schedules the peer for the next step.
-func (t *Table) park(p *peer) {
-	if !p.parked {
-		p.parked = true
-		t.parked = append(t.parked, p)
-	}
+	wakes     agenda.Agenda[*peer]
+	wakeAsked uint64 // the last result of Table.Wake; 0: none
+	granted   bool   // some relay has granted a bulk rate, so paths may be raced
 }
 
 // Flush runs the timers that are due and sends as much as the paths accept.
 func (t *Table) Flush() {
-	if t.sweepDue {
-		t.sweep()
+	if t.sweeper.due {
+		t.sweeper.sweep()
 	}
-	t.deadlines.Prune(isPending)
-	for {
-		at, id, m, ok := t.deadlines.First()
-		if !ok || at > t.now {
-			break
-		}
-		t.deadlines.Remove()
-		if m.id == id {
-			m.expire(t)
-		}
-	}
-	for {
-		at, _, p, ok := t.wakes.First()
-		if !ok || at > t.now {
-			break
-		}
-		t.wakes.Remove()
-		if p.wakeAt == at {
-			p.wakeAt = 0
-			t.schedule(p)
-		}
-	}
-	dirty := t.dirty
-	sortByID(dirty)
-	t.dirty = t.spareDirty[:0]
-	for _, p := range dirty {
-		p.dirty = false
-		p.prepare(t)
-	}
-	dirty = t.pump(dirty)
-	for _, p := range dirty {
-		p.visited = false
-		p.sendBareFrames(t)
-	}
-	for _, p := range dirty {
-		if at := p.wake(t); at != p.wakeAt {
-			p.wakeAt = at
-			if at != 0 {
-				t.wakes.Add(at, p.id, p)
-			}
-		}
-		if len(p.sessions) > t.numbers.Unindexed {
-			p.indexLanes(t)
-		}
-	}
-	clear(dirty)
-	t.spareDirty = dirty
+	t.deadlines.expireDue(&t.env)
+	t.flusher.flush()
 	if t.server.enabled {
-		t.forgetDeparted()
+		t.departures.forgetDeparted()
 	}
 }
 
-// isPending reports whether an item of Table.deadlines is still needed.
-func isPending(_, id uint64, m *message) bool { return m.id == id && !m.settled }
+func (f *flusher) flush() {
+	f.scheduleDue()
+	dirty := f.work.take()
+	for _, p := range dirty {
+		p.dirty = false
+		f.prepare(p)
+	}
+	dirty = f.pump(dirty)
+	for _, p := range dirty {
+		p.visited = false
+		p.sendBareFrames(f.env)
+		f.awaitBlockedRelays(p)
+	}
+	for _, p := range dirty {
+		if at := p.wake(f.env); at != p.wakeAt {
+			p.wakeAt = at
+			f.addWake(p)
+		}
+		if len(p.sessions) > f.numbers.Unindexed {
+			p.indexLanes(f.env)
+		}
+	}
+	f.work.recycle(dirty)
+}
+
+// scheduleDue schedules the peers whose timer is due.
+func (f *flusher) scheduleDue() {
+	for {
+		at, _, p, ok := f.wakes.First()
+		if !ok || at > f.now {
+			return
+		}
+		f.wakes.Remove()
+		if p.wakeAt == at {
+			p.wakeAt = 0
+			f.work.schedule(p)
+		}
+	}
+}
+
+// prepare runs the peer's timers and chooses its sessions' paths. Flush calls it before sending chunks.
+func (f *flusher) prepare(p *peer) {
+	f.mark(p)
+	for _, s := range p.active() {
+		s.tx.checkRTO(f.env)
+	}
+	// Closing a channel does not modify the slice being iterated.
+	for _, pt := range p.channels {
+		abandoned := pt.updateState(f.env)
+		if abandoned {
+			f.channels.close(pt, "abandoned")
+		}
+	}
+	surplus := p.prune(f.env)
+	if surplus != nil {
+		f.channels.close(surplus, "surplus")
+	}
+	for _, pt := range p.relays {
+		pt.updateState(f.env)
+	}
+	gone := p.checkAbsence(f.env)
+	if gone {
+		f.peers.limitPartial(p)
+		p.reportGone(f.env)
+	}
+	if f.server.enabled {
+		p.limitWaiting(f.env)
+		f.departures.note(p)
+	}
+	if f.granted {
+		p.comparePaths(f.env)
+	}
+	if p.lanes != nil {
+		p.checkLanePaths(f.env)
+	}
+	for _, s := range p.active() {
+		s.tx.choosePaths(f.env)
+	}
+}
+
+func (f *flusher) allowRaces() { f.granted = true }
+
+// awaitBlockedRelays queues the peer at its blocked relays, which hold back its PINGs.
+func (f *flusher) awaitBlockedRelays(p *peer) {
+	for _, pt := range p.relays {
+		if pt.relay.blocked && f.peers.has(p) { // the peer may have been dropped in this step
+			pt.awaitRelay()
+		}
+	}
+}
+
+// addWake starts the peer's timer, if it has one.
+func (f *flusher) addWake(p *peer) {
+	if p.wakeAt != 0 {
+		f.wakes.Add(p.wakeAt, p.id, p)
+	}
+}
 
 // Wake returns when Flush next has work if no event comes first, or 0 for never. Advance compares its time with the
 // last result to detect that this runtime was suspended.
-func (t *Table) Wake() uint64 {
-	t.wakeAsked = t.nextWake()
-	return t.wakeAsked
+func (t *Table) Wake() uint64 { return t.flusher.askWake() }
+
+func (f *flusher) askWake() uint64 {
+	f.wakeAsked = f.nextWake()
+	return f.wakeAsked
 }
 
-func (t *Table) nextWake() uint64 {
-	if len(t.dirty) > 0 || len(t.parked) > 0 {
-		return t.now
+// isLate reports whether a step at time now comes so long after the wake that this runtime was suspended.
+func (f *flusher) isLate(now uint64) bool {
+	return f.wakeAsked != 0 && now > f.wakeAsked+f.numbers.LateWake
+}
+
+func (f *flusher) forgetWake() { f.wakeAsked = 0 }
+
+func (f *flusher) nextWake() uint64 {
+	if !f.work.isEmpty() {
+		return f.now
 	}
-	for _, r := range t.relays {
+	for _, r := range f.relays.all {
 		if r.resumable() {
-			return t.now
+			return f.now
 		}
 	}
-	next := t.server.wake(t.now)
+	next := f.departures.wake()
 	for {
-		at, _, p, ok := t.wakes.First()
+		at, _, p, ok := f.wakes.First()
 		if !ok {
 			break
 		}
 		if p.wakeAt != at {
-			t.wakes.Remove()
+			f.wakes.Remove()
 			continue
 		}
 		next = earlier(next, at)
 		break
 	}
-	for {
-		at, id, m, ok := t.deadlines.First()
-		if !ok {
-			break
-		}
-		if m.id != id || m.settled || m.at != at {
-			t.deadlines.Remove()
-			continue
-		}
-		if next == 0 || at < next {
-			next = at
-		}
-		break
+	at, found := f.deadlines.first()
+	if found && (next == 0 || at < next) {
+		next = at
 	}
 	return next
 }

@@ -43,8 +43,8 @@ func TestRefusedPeersLeaveNoRecord(t *testing.T) {
 	} {
 		attempt()
 		table.Flush()
-		if len(table.peers) != 1 {
-			t.Fatalf("after %s, the table has %d peers, want 1", name, len(table.peers))
+		if len(table.peers.byURL) != 1 {
+			t.Fatalf("after %s, the table has %d peers, want 1", name, len(table.peers.byURL))
 		}
 	}
 }
@@ -56,7 +56,7 @@ func TestAPeerThatLeftItsNodeIsNotTakenForConnected(t *testing.T) {
 	p.channel()
 	p.until(p.now + 1000)
 	table := p.sides[0]
-	peer := table.peers[p.urls[1]]
+	peer := table.peers.byURL[p.urls[1]]
 	p.dead[relayStub] = true
 	table.Advance(p.now)
 	table.Notice(relayStub, 1, frame.NoticeNoRuntime)

@@ -16,18 +16,18 @@ type grant struct {
 
 // RelayGranted reports how many bytes of bulk data per second the node allows on the stub's current socket.
 func (t *Table) RelayGranted(stub, rate uint64) {
-	r := t.findRelay(stub)
+	r := t.relays.find(stub)
 	if r == nil || r.grant.rate == rate {
 		return
 	}
-	for _, p := range t.behind(stub) {
+	for _, p := range t.peers.behind(stub) {
 		if r.grant.rate == 0 {
 			p.findRelay(stub).flight.Base = 0 // races compare with the base delay, which may date from another network
 		}
-		t.touch(p)
+		t.work.touch(p)
 	}
 	r.grant.rate = rate
-	t.granted = true
+	t.flusher.allowRaces()
 }
 
 // readyAt returns when the next frame may be sent.

@@ -63,7 +63,7 @@ func TestPeersShareTheGrant(t *testing.T) {
 		switch {
 		case from < peers:
 		case a.Stub == modelRelay:
-			to, handle = slices.Index(urls, sender.relays[0].named[a.Handle]), 1
+			to, handle = slices.Index(urls, sender.relays.all[0].named[a.Handle]), 1
 			if size > 0 {
 				relayed = append(relayed, relayedFrame{m.now, size})
 			}
@@ -96,7 +96,7 @@ func TestPeersShareTheGrant(t *testing.T) {
 		channels[i].rate = 300
 		sender.HandleNamed(modelRelay, uint64(i+1), url)
 		sender.ChannelOpened(url, modelRelay, uint64(modelChannel+i))
-		sender.peers[url].relays[0].encrypted = true
+		sender.peers.byURL[url].relays[0].encrypted = true
 		tables[i].HandleNamed(modelRelay, 1, self)
 		tables[i].ChannelOpened(self, modelRelay, uint64(modelChannel+i))
 	}

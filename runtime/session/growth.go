@@ -47,14 +47,14 @@ type windowPool struct {
 
 // demand records that a session wants a window of the given size. If a resize is due, the session gets that size or its
 // fair share of the pool, whichever is less.
-func (b *windowPool) demand(t *Table, s *Session, size int) {
-	n := &t.numbers
-	size, due := b.growthOf(s).demand(min(size, n.PeerWindow), n.Window, t.now)
+func (b *windowPool) demand(v *env, s *Session, size int) {
+	n := &v.numbers
+	size, due := b.growthOf(s).demand(min(size, n.PeerWindow), n.Window, v.now)
 	if !due {
 		return
 	}
 	b.remove(s)
-	b.reclaim(t)
+	b.reclaim(v)
 	free := n.RuntimeWindow
 	peerFree := n.PeerWindow - n.Window
 	lanes := 1
@@ -77,7 +77,7 @@ func (b *windowPool) demand(t *Table, s *Session, size int) {
 	if extra > 0 {
 		b.sessions = append(b.sessions, s)
 	}
-	b.resize(t, s, extra)
+	b.resize(v, s, extra)
 }
 
 func (b *windowPool) growthOf(s *Session) *windowGrowth {
@@ -85,6 +85,16 @@ func (b *windowPool) growthOf(s *Session) *windowGrowth {
 		return &s.in.growth
 	}
 	return &s.out.growth
+}
+
+// grownWith returns the growth of all windows with one peer.
+func (b *windowPool) grownWith(p *peer) (extra int) {
+	for _, s := range b.sessions {
+		if s.peer == p {
+			extra += b.growthOf(s).extra
+		}
+	}
+	return extra
 }
 
 // held returns how many bytes of the session's window are used by messages that wait for a listener.
@@ -105,23 +115,23 @@ func (b *windowPool) remove(s *Session) {
 }
 
 // reclaim takes back the growth of idle sessions.
-func (b *windowPool) reclaim(t *Table) {
+func (b *windowPool) reclaim(v *env) {
 	for _, s := range b.sessions {
-		if t.now >= b.growthOf(s).since+growthIdle && b.held(s)+s.out.unseenCost <= t.numbers.Window {
+		if v.now >= b.growthOf(s).since+growthIdle && b.held(s)+s.out.unseenCost <= v.numbers.Window {
 			b.remove(s)
-			b.resize(t, s, 0)
+			b.resize(v, s, 0)
 		}
 	}
 }
 
-func (b *windowPool) resize(t *Table, s *Session, extra int) {
-	t.mark(s.peer)
+func (b *windowPool) resize(v *env, s *Session, extra int) {
+	v.mark(s.peer)
 	b.growthOf(s).extra = extra
 	if b.direction == sending {
 		s.out.limits.windowChanged()
 	} else {
 		b.growthOf(s).announce = true // also if unchanged: the last announcement may be lost
-		t.touchSession(s)
+		v.work.touchSession(s)
 	}
 }
 
@@ -137,20 +147,20 @@ func (b *windowPool) snapshot(c *snapshot.Codec, s *Session) {
 }
 
 // demandSendWindow asks for a send window that allows flight bytes in flight.
-func (s *Session) demandSendWindow(t *Table, flight int) {
-	t.windows[sending].demand(t, s, min(flight+t.numbers.Window-t.numbers.MostFlight, s.handshake.offer.window))
+func (s *Session) demandSendWindow(v *env, flight int) {
+	v.windows[sending].demand(v, s, min(flight+v.numbers.Window-v.numbers.MostFlight, s.handshake.offer.window))
 }
 
 // growReceiveWindow offers the peer four times as many bytes as it sent in this period, which stays ahead of a sender
 // that doubles its rate each round trip. A window that is too large does no harm: the sender knows the delay, and uses
 // only what the link needs.
-func (s *Session) growReceiveWindow(t *Table, cost int) {
+func (s *Session) growReceiveWindow(v *env, cost int) {
 	if !s.handshake.offer.selective {
 		return // a peer without selective acknowledgements keeps a fixed window
 	}
 	size := 4 * cost
-	if g := &s.in.growth; t.now < g.since+growthPeriod {
+	if g := &s.in.growth; v.now < g.since+growthPeriod {
 		size += g.peak
 	}
-	t.windows[receiving].demand(t, s, size)
+	v.windows[receiving].demand(v, s, size)
 }

@@ -40,7 +40,7 @@ func (p *bulkPair) send(ms uint64, lanes ...string) float64 {
 }
 
 func (p *bulkPair) lane(side int, name string) *Session {
-	return p.sides[side].peers[p.urls[1-side]].session(p.sides[side], Key{Set: Relay, Lane: name})
+	return p.sides[side].admission.session(p.sides[side].peers.byURL[p.urls[1-side]], Key{Set: Relay, Lane: name})
 }
 
 func TestWindowsFollowTheLink(t *testing.T) {
@@ -55,7 +55,7 @@ func TestWindowsFollowTheLink(t *testing.T) {
 			s := p.lane(0, "")
 			s.tx.resent = 0 // first contact repeats a frame
 			share := p.send(2500, "")
-			if window := s.out.sendWindow(p.sides[0]); share < 0.95 || window > c.window || s.tx.resent > 0 {
+			if window := s.out.sendWindow(&p.sides[0].env); share < 0.95 || window > c.window || s.tx.resent > 0 {
 				t.Errorf("%.2f of the link with a window of %d; %d resent", share, window, s.tx.resent)
 			}
 		})
@@ -102,7 +102,7 @@ func TestEitherSideLimitsTheWindows(t *testing.T) {
 			limit(&p.sides[side].numbers)
 			expect := func(lane string, want int) {
 				t.Helper()
-				if got := p.lane(0, lane).out.sendWindow(p.sides[0]) - 1<<20; got != want {
+				if got := p.lane(0, lane).out.sendWindow(&p.sides[0].env) - 1<<20; got != want {
 					t.Errorf("limit on side %d: lane %s grew by %d, want %d", side, lane, got, want)
 				}
 			}

@@ -25,19 +25,19 @@ func (r *relay) maxHandle() uint64 {
 
 // grantHandles raises the highest outgoing handle. With a handle for each peer, the node reports every departure.
 func (t *Table) grantHandles(stub, highest uint64) {
-	if r := t.findRelay(stub); r != nil {
+	if r := t.relays.find(stub); r != nil {
 		r.granted = max(r.granted, min(highest, frame.MaxGrantedHandle))
 	}
 }
 
 // freeHandle undefines a server's handle for a peer that it has forgotten, so that the host and the node forget that
 // peer too. The other peers keep theirs, because the node reports a departure only for a handle.
-func (r *relay) freeHandle(t *Table, url address.Address) {
+func (r *relay) freeHandle(v *env, url address.Address) {
 	if h, ok := r.out[url]; ok && r.inProcess {
 		delete(r.out, url)
 		setHandle(&r.named, &r.namedChanges, h, address.Address{})
 		r.free.add(h)
-		t.act(&Name{Stub: r.stub, Handle: h})
+		v.act(&Name{Stub: r.stub, Handle: h})
 	}
 }
 
@@ -46,7 +46,7 @@ const minReusedHandles = 64
 
 // nextHandle takes a free or stale handle, or else a new one, or else the oldest. The node holds memory for each
 // handle. Stale ones are sought only when the number of handles is a power of two, so that a futile search is rare.
-func (r *relay) nextHandle(t *Table) uint64 {
+func (r *relay) nextHandle(v *env) uint64 {
 	if r.free.len() > 0 {
 		h := r.free.list()[0]
 		r.free.drop(1)
@@ -56,7 +56,7 @@ func (r *relay) nextHandle(t *Table) uint64 {
 	if !r.inProcess && defined >= minReusedHandles && defined&(defined-1) == 0 {
 		for range defined {
 			r.lastDefined = r.lastDefined%defined + 1
-			if t.leftLongAgo(r.named[r.lastDefined]) {
+			if v.leftLongAgo(r.named[r.lastDefined]) {
 				return r.lastDefined
 			}
 		}
@@ -69,13 +69,13 @@ func (r *relay) nextHandle(t *Table) uint64 {
 }
 
 // leftLongAgo reports whether the node's notices about a peer are no longer needed.
-func (t *Table) leftLongAgo(url address.Address) bool {
-	p := t.peers[url]
-	return p == nil || p.gone && t.now >= p.absentSince+recentWindow && len(p.channels) == 0 && !p.awaited()
+func (x *peerIndex) leftLongAgo(url address.Address) bool {
+	p := x.byURL[url]
+	return p == nil || p.gone && x.now >= p.absentSince+recentWindow && len(p.channels) == 0 && !p.awaited()
 }
 
 // handle returns the outgoing handle for url, and emits Name if it has to define one.
-func (r *relay) handle(t *Table, url address.Address) uint64 {
+func (r *relay) handle(v *env, url address.Address) uint64 {
 	if r.cached < uint64(len(r.named)) && r.named[r.cached] == url {
 		return r.cached
 	}
@@ -83,20 +83,20 @@ func (r *relay) handle(t *Table, url address.Address) uint64 {
 		r.cached = h
 		return h
 	}
-	h := r.nextHandle(t)
+	h := r.nextHandle(v)
 	if h < uint64(len(r.named)) {
 		delete(r.out, r.named[h])
 	}
 	r.out[url] = h
 	setHandle(&r.named, &r.namedChanges, h, url)
-	t.act(&Name{Stub: r.stub, Handle: h, Peer: url})
+	v.act(&Name{Stub: r.stub, Handle: h, Peer: url})
 	return h
 }
 
 // HandleNamed reports that the node has defined an incoming handle as url. If url is not a runtime's address, the
 // handle becomes undefined.
 func (t *Table) HandleNamed(stub, handle uint64, url address.Address) {
-	if handle == 0 || handle > max(t.relay(stub).maxHandle(), frame.MaxGrantedHandle) {
+	if handle == 0 || handle > max(t.relays.findOrAdd(stub).maxHandle(), frame.MaxGrantedHandle) {
 		t.dropped++
 		return
 	}
@@ -104,7 +104,7 @@ func (t *Table) HandleNamed(stub, handle uint64, url address.Address) {
 		t.dropped++
 		url = address.Address{}
 	}
-	r := t.relay(stub)
+	r := t.relays.findOrAdd(stub)
 	setHandle(&r.in, &r.inChanges, handle, url)
 }
 

@@ -38,9 +38,9 @@ type tags struct {
 }
 
 // start gives a new session its incarnation. Until its first hello, the peer is assumed to have this side's limits.
-func (hs *handshake) start(t *Table) {
-	hs.inc = t.newRun()
-	hs.offer = offer{window: t.numbers.Window, largest: t.numbers.Largest}
+func (hs *handshake) start(v *env) {
+	hs.inc = v.newRun()
+	hs.offer = offer{window: v.numbers.Window, largest: v.numbers.Largest}
 }
 
 func (hs *handshake) tag() *tags {
@@ -66,8 +66,8 @@ func (hs *handshake) scheduleHello() {
 func (hs *handshake) announceRestore(announce bool) { hs.helloDue = announce }
 
 // isFrameDue reports whether a scheduled frame must be sent now. That happens at most once every Numbers.LongAnswer.
-func (hs *handshake) isFrameDue(t *Table) bool {
-	return hs.helloDue && (hs.helloAt == 0 || t.now >= hs.helloAt+t.numbers.LongAnswer)
+func (hs *handshake) isFrameDue(v *env) bool {
+	return hs.helloDue && (hs.helloAt == 0 || v.now >= hs.helloAt+v.numbers.LongAnswer)
 }
 
 // sent records a frame on a path in use.
@@ -84,10 +84,10 @@ func (hs *handshake) peerMoved(inc uint64) {
 	hs.knows = false
 }
 
-func (hs *handshake) noteOffer(t *Table, h *frame.Hello) {
+func (hs *handshake) noteOffer(v *env, h *frame.Hello) {
 	hs.offer = offer{
-		window:     int(min(h.Window, uint64(max(t.numbers.Window, t.numbers.PeerWindow)))),
-		largest:    int(min(h.Largest, uint64(t.numbers.Largest))),
+		window:     int(min(h.Window, uint64(max(v.numbers.Window, v.numbers.PeerWindow)))),
+		largest:    int(min(h.Largest, uint64(v.numbers.Largest))),
 		selective:  h.Features&frame.FeatureTaken != 0,
 		ackNow:     h.Features&frame.FeatureAckNow != 0,
 		ackLater:   h.Features&frame.FeatureAckLater != 0,
@@ -129,20 +129,20 @@ func (hs *handshake) inCurrentStream(inc, number uint64) bool {
 }
 
 // startOver takes an incarnation that is greater than above, and continues no other.
-func (hs *handshake) startOver(t *Table, above uint64) {
+func (hs *handshake) startOver(v *env, above uint64) {
 	hs.continues = nil
 	hs.earlierIncs = nil
 	hs.knows = false
-	hs.inc = t.nextIncarnation(hs.inc, above)
-	t.runID = max(t.runID, runIDOf(hs.inc))
+	hs.inc = v.nextIncarnation(hs.inc, above)
+	v.runID = max(v.runID, runIDOf(hs.inc))
 }
 
 // continueStream takes the incarnation of a new run, which keeps the chunks between base and next. It returns false if
 // a hello cannot name that many earlier incarnations. The stream must then be reset.
-func (hs *handshake) continueStream(t *Table, base, next uint64) bool {
+func (hs *handshake) continueStream(v *env, base, next uint64) bool {
 	was := frame.Continue{Inc: hs.inc, Fork: next}
 	silent := hs.helloAt == 0
-	hs.inc = t.newRun()
+	hs.inc = v.newRun()
 	hs.knows = false
 	hs.forceLong = false
 	hs.helloAt = 0

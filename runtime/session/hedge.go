@@ -57,7 +57,7 @@ func (pt *path) mayHedge() bool {
 }
 
 // ackWait returns how long a frame of the given size may go without an acknowledgement.
-func (pt *path) ackWait(t *Table, size int) uint64 {
+func (pt *path) ackWait(v *env, size int) uint64 {
 	f := &pt.flight
 	wait := 3 * pt.srtt
 	if r := f.ackTime; r.mean8 != 0 {
@@ -65,12 +65,12 @@ func (pt *path) ackWait(t *Table, size int) uint64 {
 	}
 	// The samples may come from small frames. A large one also needs time to leave, on a link that may be several times
 	// slower than the limit in flight assumes.
-	transfer := 3 * uint64(min(size, t.numbers.LargeFrame)) * (f.Base + f.Queue(&t.congestion)) / uint64(f.limit(t))
-	return (max(wait, minAckWait) + t.numbers.AckDelay + transfer) << min(pt.hedge.backoff, 8)
+	transfer := 3 * uint64(min(size, v.numbers.LargeFrame)) * (f.Base + f.Queue(&v.congestion)) / uint64(f.limit(v))
+	return (max(wait, minAckWait) + v.numbers.AckDelay + transfer) << min(pt.hedge.backoff, 8)
 }
 
 // lateAt returns when the first frame that only this channel carries becomes late, or 0 for never.
-func (pt *path) lateAt(t *Table) (at uint64, kind lateness) {
+func (pt *path) lateAt(v *env) (at uint64, kind lateness) {
 	if !pt.mayHedge() {
 		return 0, kind
 	}
@@ -81,7 +81,7 @@ func (pt *path) lateAt(t *Table) (at uint64, kind lateness) {
 			continue
 		}
 		since := max(m.At, f.movedAt)
-		wait := pt.ackWait(t, int(m.sentBytes-f.clearedBytes))
+		wait := pt.ackWait(v, int(m.sentBytes-f.clearedBytes))
 		if m.lazy() && pt.hedge.reminded <= m.At {
 			at = max(since+wait+maxAckLater, pt.hedge.notBefore)
 			kind = lateLazy
@@ -104,43 +104,43 @@ func (pt *path) lateAt(t *Table) (at uint64, kind lateness) {
 }
 
 // checkLate starts hedging if an acknowledgement is late.
-func (pt *path) checkLate(t *Table) {
-	switch at, kind := pt.lateAt(t); {
-	case at == 0 || t.now < at:
-	case t.now > at+stallGrace && at != pt.hedge.notBefore:
-		pt.hedge.notBefore = t.now + stallGrace // this side ran late, and the acknowledgement may be waiting to be read
+func (pt *path) checkLate(v *env) {
+	switch at, kind := pt.lateAt(v); {
+	case at == 0 || v.now < at:
+	case v.now > at+stallGrace && at != pt.hedge.notBefore:
+		pt.hedge.notBefore = v.now + stallGrace // this side ran late, and the acknowledgement may be waiting to be read
 		if kind != lateAwaited {
-			pt.hedge.notBefore += min(8*(t.now-at), busyWait)
+			pt.hedge.notBefore += min(8*(v.now-at), busyWait)
 		}
 	case kind == lateLazy:
-		pt.hedge.reminded = t.now
+		pt.hedge.reminded = v.now
 		pt.pingWanted = true
 		pt.nextPing = 0
 	default:
 		// Retransmitted chunks give no samples, so only a longer wait can detect a longer round trip (Karn's
 		// algorithm). If PINGs pass and payload does not, the wait grows until the retransmission timeout comes first.
 		pt.hedge.backoff++
-		pt.startHedge(t)
+		pt.startHedge(v)
 	}
 }
 
-func (pt *path) startHedge(t *Table) {
-	pt.hedge.since = t.now
+func (pt *path) startHedge(v *env) {
+	pt.hedge.since = v.now
 	pt.pingWanted = true
 	pt.nextPing = 0
 }
 
 // arrivedBy notes the path of a frame whose chunks end at number last.
-func (tx *transmitter) arrivedBy(t *Table, pt *path, last uint64) {
+func (tx *transmitter) arrivedBy(v *env, pt *path, last uint64) {
 	if pt.relay == nil {
 		tx.lastRelay = nil
-		pt.hedge.heard = t.now
+		pt.hedge.heard = v.now
 		return
 	}
 	seen := tx.session.in.rseen
 	// The relay overtook the channel, so the peer is hedging. A reply should not have to wait for a timeout of its own.
 	if d := tx.use[0]; tx.lastRelay == nil && seen > 0 && last > seen && d != nil && d.mayHedge() {
-		d.startHedge(t)
+		d.startHedge(v)
 	}
 	tx.lastRelay = pt
 }

@@ -16,24 +16,24 @@ func runIDOf(inc uint64) uint64 { return inc >> resetBits }
 func resetsOf(inc uint64) uint64 { return inc & resetMask }
 
 // newRun returns the first incarnation of a new run ID, which is higher than all that this table has used.
-func (t *Table) newRun() uint64 {
-	run := ((t.wall + t.now) >> tickBits << resetBits & runIDMask) | t.random.Uint64()&resetMask
-	if run <= t.runID {
-		run = t.runID + 1
+func (v *env) newRun() uint64 {
+	run := ((v.wall + v.now) >> tickBits << resetBits & runIDMask) | v.random.Uint64()&resetMask
+	if run <= v.runID {
+		run = v.runID + 1
 	}
-	t.runID = run
+	v.runID = run
 	return run << resetBits
 }
 
 // nextIncarnation returns the incarnation that follows inc after a reset. The result is greater than both inc and
 // above. It is the next reset number of the same run if possible, and otherwise has a new run ID.
-func (t *Table) nextIncarnation(inc, above uint64) uint64 {
+func (v *env) nextIncarnation(inc, above uint64) uint64 {
 	next := inc + 1
 	if resetsOf(inc) == resetMask {
 		next = (runIDOf(inc)+1)<<resetBits | 1
 	}
 	if next <= above {
-		run := (runIDOf(above)>>resetBits+1)<<resetBits | t.random.Uint64()&resetMask
+		run := (runIDOf(above)>>resetBits+1)<<resetBits | v.random.Uint64()&resetMask
 		next = run<<resetBits | 1
 	}
 	return next

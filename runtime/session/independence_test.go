@@ -265,15 +265,15 @@ func TestAbsentPeersHoldLimitedPartialMessages(t *testing.T) {
 	for _, heldByOthers := range []int{0, 16 << 20} {
 		p := stalledPair(t)
 		receiver := p.sides[1]
-		other := receiver.findOrAddPeer(address.MustParse("runtime://d/other"))
+		other := receiver.peers.findOrAdd(address.MustParse("runtime://d/other"))
 		other.gone = true
-		other.session(receiver, Key{Set: Relay}).in.open.size = heldByOthers
+		receiver.admission.session(other, Key{Set: Relay}).in.open.size = heldByOthers
 		p.offer(Message{Msg: 2, To: healthy, Size: 5_000_000})
 		p.until(p.now + 150)
 		p.mail = nil
 		receiver.Notice(relayStub, 1, frame.NoticeNoRuntime)
 		p.run(1)
-		if kept := receiver.peers[p.urls[0]].partialBytes(); (kept > 0) != (heldByOthers == 0) {
+		if kept := receiver.peers.byURL[p.urls[0]].partialBytes(); (kept > 0) != (heldByOthers == 0) {
 			t.Errorf("kept %d bytes beside %d of other peers", kept, heldByOthers)
 		}
 		p.until(p.now + 20_000)
@@ -286,12 +286,12 @@ func TestDroppingAPartialMessageLeavesNoPlaceInAScheduler(t *testing.T) {
 	p.offer(Message{Msg: 2, To: healthy, Size: 5_000_000})
 	p.post(1, 3, 5_000_000)
 	p.until(p.now + 150)
-	peer := p.sides[1].peers[p.urls[0]]
+	peer := p.sides[1].peers.byURL[p.urls[0]]
 	waiting := &peer.relays[0].waiting
 	if peer.partialBytes() == 0 || waiting.backlogs != 1 {
 		t.Fatalf("%d bytes have arrived, and %d sessions wait", peer.partialBytes(), waiting.backlogs)
 	}
-	peer.sessions[0].dropPartial(p.sides[1])
+	peer.sessions[0].dropPartial(&p.sides[1].env)
 	p.run(1)
 	p.until(p.now + 20_000)
 	p.expect(2, Delivered, false)

@@ -9,29 +9,29 @@ type inquiry struct {
 // inquire sends a PING if the peer has seen all chunks but done does not advance. The acknowledgement may have been
 // lost with a path. Seen chunks are not retransmitted, so the outcomes and the window would otherwise stall forever.
 // The interval doubles, because a listener may simply be slow.
-func (tx *transmitter) inquire(t *Table) {
+func (tx *transmitter) inquire(v *env) {
 	if !tx.awaitsDone() {
 		tx.stopInquiry()
 		return
 	}
-	pause := min(tx.rtoLength(t)<<min(tx.inquiry.tries, 16), t.numbers.MaxRTO)
+	pause := min(tx.rtoLength(v)<<min(tx.inquiry.tries, 16), v.numbers.MaxRTO)
 	if tx.inquiry.at == 0 {
-		tx.inquiry.at = t.now + pause
+		tx.inquiry.at = v.now + pause
 		return
 	}
-	if t.now < tx.inquiry.at {
+	if v.now < tx.inquiry.at {
 		return
 	}
-	tx.inquiry.at = t.now + pause
+	tx.inquiry.at = v.now + pause
 	for _, pt := range tx.use {
-		if pt == nil || !pt.writable(t) {
+		if pt == nil || !pt.writable(v) {
 			continue
 		}
 		if pt.relay == nil && tx.inquiry.tries > 0 && pt.unanswered > 0 && pt.state == good {
-			pt.intoDoubt(t, "timeout")
-			t.touch(tx.session.peer)
+			pt.intoDoubt(v, "timeout")
+			v.work.touch(tx.session.peer)
 		}
-		tx.session.transmitBare(t, pt, bareFrame{ping: pt.newPing(t, false)})
+		tx.session.transmitBare(v, pt, bareFrame{ping: pt.newPing(v, false)})
 		tx.inquiry.tries++
 	}
 }
@@ -46,10 +46,10 @@ func (tx *transmitter) awaitsDone() bool {
 }
 
 // inquireNow makes a pending inquiry or restart probe due at once, because its answer may have been lost with a path.
-func (tx *transmitter) inquireNow(t *Table) {
+func (tx *transmitter) inquireNow(v *env) {
 	tx.out.probe.resetTimer()
 	if tx.inquiry.at != 0 {
-		tx.inquiry = inquiry{at: t.now}
+		tx.inquiry = inquiry{at: v.now}
 	}
 }
 

@@ -3,8 +3,8 @@ package session
 import "github.com/hyroute/hyroute/runtime/order"
 
 // A laneIndex keeps the idle sessions of a peer with many lanes out of each step, so that past lanes cost a message
-// nothing. It is only a cache: a step has the same result without it, and snapshots omit it. Table.touch discards it,
-// and Flush builds it again.
+// nothing. It is only a cache: a step has the same result without it, and snapshots omit it. workList.touch discards
+// it, and Flush builds it again.
 type laneIndex struct {
 	active []*Session // ordered by ID, like peer.sessions
 
@@ -62,9 +62,9 @@ func (x *laneIndex) activate(s *Session) {
 }
 
 // checkLanePaths discards the index if its inactive sessions must change their paths.
-func (p *peer) checkLanePaths(t *Table) {
+func (p *peer) checkLanePaths(v *env) {
 	for set, paths := range p.lanes.paths {
-		if p.choose(t, CarrierSet(set)) != paths {
+		if p.choose(v, CarrierSet(set)) != paths {
 			p.lanes = nil
 			return
 		}
@@ -72,18 +72,18 @@ func (p *peer) checkLanePaths(t *Table) {
 }
 
 // indexLanes deactivates the sessions that have nothing to do. The first one stays active, because it has the PINGs.
-func (p *peer) indexLanes(t *Table) {
+func (p *peer) indexLanes(v *env) {
 	if p.lanes == nil {
 		p.lanes = &laneIndex{byKey: map[Key]*Session{}, byTag: map[uint32]*Session{}}
 		p.lanes.active = append(p.lanes.active, p.sessions...)
 		for set := range p.lanes.paths {
-			p.lanes.paths[set] = p.choose(t, CarrierSet(set))
+			p.lanes.paths[set] = p.choose(v, CarrierSet(set))
 		}
 	}
 	x := p.lanes
 	active := x.active[:1]
 	for _, s := range x.active[1:] {
-		if s.hasWork(t) || s.tx.use != x.paths[s.key.Set&(Relay|Direct)] {
+		if s.hasWork(v) || s.tx.use != x.paths[s.key.Set&(Relay|Direct)] {
 			active = append(active, s)
 			continue
 		}
@@ -94,8 +94,8 @@ func (p *peer) indexLanes(t *Table) {
 }
 
 // hasWork reports whether a Flush, now or later, could send something for the session or change it.
-func (s *Session) hasWork(t *Table) bool {
+func (s *Session) hasWork(v *env) bool {
 	frameDue := s.in.ack.at != 0 || s.handshake.helloDue || s.in.takenDue || s.in.growth.announce
-	timerRuns := s.tx.rtoAt != 0 || s.tx.inquiry.at != 0 || s.tx.bulk.until != 0 || s.out.limits.overtakeAt > t.now
+	timerRuns := s.tx.rtoAt != 0 || s.tx.inquiry.at != 0 || s.tx.bulk.until != 0 || s.out.limits.overtakeAt > v.now
 	return !s.idle() || s.handshake.pinc == 0 || s.out.probe.returned != 0 || frameDue || timerRuns
 }

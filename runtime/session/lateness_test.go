@@ -45,7 +45,7 @@ func TestAPingIsReturnedOnlyOnARelayThatWasPrompt(t *testing.T) {
 		p.post(0, 2, 100)
 		p.until(p.now + 10_000)
 		table := p.sides[0]
-		if got := table.peers[p.urls[1]].relays[0].mayHaveLostNotice(table); got != want {
+		if got := table.peers.byURL[p.urls[1]].relays[0].mayHaveLostNotice(&table.env); got != want {
 			t.Errorf("after a delay of %d ms: %v", delay, got)
 		}
 	}

@@ -13,20 +13,20 @@ type lossCheck struct {
 // checkForLoss sends a PING behind the unseen chunks on relay pt. It goes in this session, so that the answer has this
 // session's seen. It is also sent if the path's limit is full. No acknowledgement confirms repeats or lost frames, so
 // only the answer makes room, and no periodic PING follows one that is on its way (see pingMakesRoom).
-func (tx *transmitter) checkForLoss(t *Table, pt *path) {
+func (tx *transmitter) checkForLoss(v *env, pt *path) {
 	cur := tx.cursor(pt)
-	needsAnswer := cur.at > tx.out.seen || pt.flight.full(t)
+	needsAnswer := cur.at > tx.out.seen || pt.flight.full(v)
 	if !needsAnswer || !pt.open() {
 		return
 	}
 	if cur.check.through <= tx.out.seen {
 		cur.check = lossCheck{through: cur.at, sentBytes: pt.flight.sentBytes}
 	}
-	tx.session.transmitBare(t, pt, bareFrame{ping: pt.newPing(t, false)})
+	tx.session.transmitBare(v, pt, bareFrame{ping: pt.newPing(v, false)})
 }
 
 // finishLossCheck resends the unseen chunks if the answer to PING p shows that some of them were lost.
-func (tx *transmitter) finishLossCheck(t *Table, pt *path, p ping) {
+func (tx *transmitter) finishLossCheck(v *env, pt *path, p ping) {
 	cur := tx.cursor(pt)
 	if cur.check.through == 0 || p.sentBytes < cur.check.sentBytes {
 		return

@@ -26,19 +26,19 @@ func TestRecordsHaveChangesThatNeedNoFlush(t *testing.T) {
 			s.PostponeChecks(relayStub, 5000)
 		},
 		"a window that another peer takes back": func(p *pair, s *Table) {
-			first := s.peers[p.urls[1]].sessions[0]
-			s.windows[sending].demand(s, first, 2*s.numbers.Window)
-			s.touchSession(first)
+			first := s.peers.byURL[p.urls[1]].sessions[0]
+			s.windows[sending].demand(&s.env, first, 2*s.numbers.Window)
+			s.work.touchSession(first)
 			p.run(0)
 			p.until(p.now + 2*growthIdle)
 			s.Advance(p.now)
-			other := s.peer(numberedRuntime(t, 1), relayStub).session(s, first.key)
-			s.windows[sending].demand(s, other, 2*s.numbers.Window)
+			other := s.admission.session(s.peer(numberedRuntime(t, 1), relayStub), first.key)
+			s.windows[sending].demand(&s.env, other, 2*s.numbers.Window)
 		},
 		"a sweep that drops an expired message": func(p *pair, s *Table) {
 			p.dead[relayStub] = true
 			p.post(0, 2, 10)
-			s.Notice(relayStub, s.relay(relayStub).out[p.urls[1]], frame.NoticeNoRuntime)
+			s.Notice(relayStub, s.relays.findOrAdd(relayStub).out[p.urls[1]], frame.NoticeNoRuntime)
 			p.run(0)
 			p.until(p.now + 10*60_000)
 			for range 3 {

@@ -30,50 +30,50 @@ type message struct {
 }
 
 // settle emits the message's outcome, unless it has one already.
-func (m *message) settle(t *Table, o Outcome, maybe bool) {
+func (m *message) settle(v *env, o Outcome, maybe bool) {
 	if !m.settled {
 		m.settled = true
 		if o == Expired {
 			o = m.session.peer.whyExpired()
 		}
-		a := t.pooled.settled.Lend()
+		a := v.pooled.settled.Lend()
 		if a == nil {
-			a = t.pooled.settled.Add(new(Settled))
+			a = v.pooled.settled.Add(new(Settled))
 		}
 		*a = Settled{m.Msg, o, maybe}
-		t.act(a)
+		v.act(a)
 	}
 }
 
 // leave is called when m leaves the session. It settles m, or emits Past if m was settled earlier.
-func (m *message) leave(t *Table, o Outcome, maybe bool) {
+func (m *message) leave(v *env, o Outcome, maybe bool) {
 	if m.settled {
-		t.act(&Past{m.Msg})
+		v.act(&Past{m.Msg})
 		return
 	}
-	m.settle(t, o, maybe)
+	m.settle(v, o, maybe)
 }
 
 // expire rejects the message if its deadline has passed (session.md 4.5).
-func (m *message) expire(t *Table) {
-	if m.settled || m.at > t.now {
+func (m *message) expire(v *env) {
+	if m.settled || m.at > v.now {
 		return
 	}
-	t.mark(m.session.peer)
-	slid := m.slide(t)
+	v.mark(m.session.peer)
+	slid := m.slide(v)
 	if slid {
 		return
 	}
 	s := m.session
-	t.touchSession(s)
+	v.work.touchSession(s)
 	switch {
 	case m.begin == 0:
-		s.out.unqueue(t, m)
-		m.settle(t, Expired, false)
+		s.out.unqueue(v, m)
+		m.settle(v, Expired, false)
 	case m == s.out.part:
-		s.out.cancelPart(t, Expired)
+		s.out.cancelPart(v, Expired)
 	default:
 		s.out.makeTombstones(m)
-		m.settle(t, Expired, !s.out.probe.cancels(m))
+		m.settle(v, Expired, !s.out.probe.cancels(m))
 	}
 }

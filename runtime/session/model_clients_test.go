@@ -55,7 +55,7 @@ func (c *clientWorld) addClient() *Table {
 func (c *clientWorld) disconnect(client *Table) {
 	delete(c.tables, client.self)
 	c.backend.Advance(c.now)
-	c.backend.Notice(serverStub, c.backend.relay(serverStub).out[client.self], frame.NoticeNoRuntime)
+	c.backend.Notice(serverStub, c.backend.relays.findOrAdd(serverStub).out[client.self], frame.NoticeNoRuntime)
 	c.run(c.backend)
 }
 
@@ -95,7 +95,7 @@ func (c *clientWorld) run(table *Table) {
 				c.arrived[table]++
 				table.Taken(a.Receipt)
 				if table == c.backend {
-					c.post(table, a.Peer, table.sessions.Get(a.Receipt.Session).key.Lane)
+					c.post(table, a.Peer, table.sessions.byID.Get(a.Receipt.Session).key.Lane)
 				}
 			case *Settled:
 				c.outcomes[a.Msg] = *a
@@ -115,7 +115,7 @@ func (c *clientWorld) run(table *Table) {
 }
 
 func (c *clientWorld) forward(from *Table, a *Transmit) (deliver func()) {
-	to := c.tables[from.relay(serverStub).named[a.Handle]]
+	to := c.tables[from.relays.findOrAdd(serverStub).named[a.Handle]]
 	head := slices.Clone(a.Head)
 	size := 0
 	for _, part := range a.Parts {
@@ -163,8 +163,9 @@ func (c *clientWorld) reloadBackend() {
 	c.backend = New(old.self, old.wall, old.random, old.numbers)
 	c.backend.SetRelayOnly(old.relayOnly)
 	c.backend.Snapshot(reader)
-	if reader.Err() != nil || c.backend.admission != old.admission {
-		c.t.Fatalf("restored %+v from %+v: %v", c.backend.admission, old.admission, reader.Err())
+	admissionOf := func(t *Table) [3]any { return [3]any{t.sessions.overLimit, t.sweeper.added, t.admission.nextSearch} }
+	if reader.Err() != nil || admissionOf(c.backend) != admissionOf(old) {
+		c.t.Fatalf("restored %v from %v: %v", admissionOf(c.backend), admissionOf(old), reader.Err())
 	}
 	c.tables[old.self] = c.backend
 }
@@ -222,8 +223,8 @@ func TestAFullBackendKeepsItsClients(t *testing.T) {
 			default:
 				refusals++
 			}
-			if size := c.backend.sessions.Len(); size > limit+limit/overLimitShare+1 || len(c.backend.peers) > size {
-				t.Fatalf("seed %d: %d sessions and %d peers", seed, size, len(c.backend.peers))
+			if size := c.backend.sessions.byID.Len(); size > limit+limit/overLimitShare+1 || len(c.backend.peers.byURL) > size {
+				t.Fatalf("seed %d: %d sessions and %d peers", seed, size, len(c.backend.peers.byURL))
 			}
 		}
 	}
@@ -247,7 +248,7 @@ func TestDepartedPeersAreLimitedBelowAFullTable(t *testing.T) {
 		c.disconnect(client)
 		c.pass(3600_000 / 4)
 	}
-	size := c.backend.sessions.Len()
+	size := c.backend.sessions.byID.Len()
 	if departed := size - len(quiet); departed > numbers.Dormant+size/evictedShare {
 		t.Errorf("%d sessions of departed peers", departed)
 	}
@@ -283,11 +284,11 @@ func TestChecksOnANewSocketAreSpreadOut(t *testing.T) {
 	table := New(numberedRuntime(t, 0), 1_800_000_000_000, random.New(1), DefaultNumbers())
 	table.RelayOpened(serverStub)
 	table.Notice(serverStub, peers, frame.NoticeHandles)
-	home := table.relay(serverStub)
+	home := table.relays.findOrAdd(serverStub)
 	for number := range peers {
 		p := table.peer(numberedRuntime(t, 1+number), serverStub)
-		p.session(table, Key{Set: Relay})
-		home.handle(table, p.url)
+		table.admission.session(p, Key{Set: Relay})
+		home.handle(&table.env, p.url)
 	}
 	table.RelayOpened(serverStub)
 	table.runFor(2)

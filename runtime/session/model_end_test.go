@@ -182,7 +182,7 @@ func (e *modelEnd) run() {
 			e.w.fail("side %d: %v", e.side, err)
 		}
 		if e.side == 0 { // these walks are too short for compaction to start by itself
-			for _, s := range e.table.sessions.Values() {
+			for _, s := range e.table.sessions.byID.Values() {
 				e.table.mark(s.peer)
 				s.out.chunks.compact(s.out.seen, 0)
 				s.in.flows.trim(s.in.done())

@@ -187,7 +187,7 @@ func (w *lives) step() {
 // superseded says whether a session gave up because of a twin.
 func (w *lives) superseded() bool {
 	for _, e := range w.ends {
-		for _, s := range e.table.sessions.Values() {
+		for _, s := range e.table.sessions.byID.Values() {
 			if s.handshake.superseded {
 				return true
 			}
@@ -242,7 +242,7 @@ func mostContinued(t *Table) int {
 }
 
 func inSessions(t *Table) (all []*Session) {
-	for _, p := range t.inOrder() {
+	for _, p := range t.peers.inOrder() {
 		all = append(all, p.sessions...)
 	}
 	return all

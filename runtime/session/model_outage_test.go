@@ -176,7 +176,7 @@ func (m *timed) returnFrame(e *modelEnd, l modelLetter, reason uint64) {
 
 func (m *timed) notify(e *modelEnd, reason uint64) {
 	e.table.Advance(m.now)
-	e.table.Notice(modelRelay, e.table.relay(modelRelay).out[e.peer], reason)
+	e.table.Notice(modelRelay, e.table.relays.findOrAdd(modelRelay).out[e.peer], reason)
 	e.run()
 	m.arm(e)
 }

@@ -52,15 +52,15 @@ func (out *sendHalf) number(c chunk) {
 }
 
 // sendWindow returns the window that the link needs, limited to what the peer offers.
-func (out *sendHalf) sendWindow(t *Table) int {
-	return min(t.numbers.Window+out.growth.extra, out.handshake.offer.window)
+func (out *sendHalf) sendWindow(v *env) int {
+	return min(v.numbers.Window+out.growth.extra, out.handshake.offer.window)
 }
 
 // roomToNumber reports whether the windows allow numbering one more content chunk. Without selective acknowledgements,
 // the chunks above done must fit the window too. The oldest message is exempt from that, because a message larger than
 // the window could otherwise never be completed.
-func (out *sendHalf) roomToNumber(t *Table) bool {
-	window := out.sendWindow(t)
+func (out *sendHalf) roomToNumber(v *env) bool {
+	window := out.sendWindow(v)
 	if out.handshake.offer.selective {
 		return out.unseenCost <= window // nextQueued applies the receiver's window, to whole messages
 	}
@@ -68,36 +68,36 @@ func (out *sendHalf) roomToNumber(t *Table) bool {
 }
 
 // nextQueued returns the index of the queued message that may be numbered now, or -1. The queue must not be empty.
-func (out *sendHalf) nextQueued(t *Table) int {
-	if out.probe.pending || !out.roomToNumber(t) {
+func (out *sendHalf) nextQueued(v *env) int {
+	if out.probe.pending || !out.roomToNumber(v) {
 		return -1
 	}
 	if !out.handshake.offer.selective {
 		return 0
 	}
-	window := out.sendWindow(t)
-	shared := window + (sharedLimits-1)*min(window, t.numbers.Window) + out.handshake.offer.largest
-	if out.limits.unacked > shared || uint64(out.outstanding.len()) > sharedLimits*t.numbers.reach() {
+	window := out.sendWindow(v)
+	shared := window + (sharedLimits-1)*min(window, v.numbers.Window) + out.handshake.offer.largest
+	if out.limits.unacked > shared || uint64(out.outstanding.len()) > sharedLimits*v.numbers.reach() {
 		return -1
 	}
-	return out.limits.next(out.queue.list(), out.outstanding.list(), window, out.seen, t.now)
+	return out.limits.next(out.queue.list(), out.outstanding.list(), window, out.seen, v.now)
 }
 
 // numberNext numbers the next chunk and reports whether it did. The windows must allow the chunk, and its header entry
 // and payload must fit in room. room is the space left in the frame, and full the space in an empty frame.
-func (out *sendHalf) numberNext(t *Table, room, full int) bool {
+func (out *sendHalf) numberNext(v *env, room, full int) bool {
 	var c chunk
 	switch {
 	case out.part != nil:
-		if !out.roomToNumber(t) {
+		if !out.roomToNumber(v) {
 			return false
 		}
-		fits := c.slice(t, out.part, room-8, full-8)
+		fits := c.slice(v, out.part, room-8, full-8)
 		if !fits {
 			return false
 		}
 	case out.queue.len() > 0:
-		at := out.nextQueued(t)
+		at := out.nextQueued(v)
 		if at < 0 {
 			return false
 		}
@@ -109,18 +109,18 @@ func (out *sendHalf) numberNext(t *Table, room, full int) bool {
 			if d := c.describe(); d.Size()+8 > room && room < full {
 				return false
 			}
-			c.flow = out.flows.define(x, t.numbers.Flows)
+			c.flow = out.flows.define(x, v.numbers.Flows)
 			out.number(c)
 			return true
 		}
 		c = chunk{flags: frame.Begin, flow: i}
-		fits := c.slice(t, m, room-12, full-12)
+		fits := c.slice(v, m, room-12, full-12)
 		if !fits {
 			return false
 		}
 		m.begin = out.next
 		out.limits.sent(m)
-		out.dequeue(t, at)
+		out.dequeue(v, at)
 		out.part = m
 	default:
 		return false
@@ -139,13 +139,13 @@ func (out *sendHalf) numberNext(t *Table, room, full int) bool {
 // slice makes c the next chunk of m, and reports whether it fits in this frame. Splitting a message costs the receiver
 // an extra copy. A message that would fit in an empty frame therefore waits for the next one if this frame is more than
 // half full.
-func (c *chunk) slice(t *Table, m *message, room, full int) bool {
+func (c *chunk) slice(v *env, m *message, room, full int) bool {
 	length := m.Size - m.sent
-	if whole := t.numbers.Whole; m.sent > 0 || length > min(whole, room) {
+	if whole := v.numbers.Whole; m.sent > 0 || length > min(whole, room) {
 		if m.sent == 0 && length <= min(whole, full) && 2*room < full {
 			return false
 		}
-		length = min(length, t.numbers.Chunk, full)
+		length = min(length, v.numbers.Chunk, full)
 		if length > room {
 			return false
 		}

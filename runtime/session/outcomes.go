@@ -7,7 +7,7 @@ import (
 )
 
 // moveSeen sets seen to n, within the range of unreleased chunks. seen may go back if the peer has restarted.
-func (out *sendHalf) moveSeen(t *Table, n uint64) (advanced bool) {
+func (out *sendHalf) moveSeen(v *env, n uint64) (advanced bool) {
 	n = min(max(n, out.base), out.next-1)
 	if n == out.seen {
 		return false
@@ -18,13 +18,13 @@ func (out *sendHalf) moveSeen(t *Table, n uint64) (advanced bool) {
 	if n < before {
 		return false
 	}
-	out.noteSeen(t.now, before)
-	out.chunks.compact(out.seen, t.numbers.reach())
+	out.noteSeen(v.now, before)
+	out.chunks.compact(out.seen, v.numbers.reach())
 	return true
 }
 
 // release advances base to done. It frees the chunks between them, and settles the messages that end among them.
-func (out *sendHalf) release(t *Table, done uint64) {
+func (out *sendHalf) release(v *env, done uint64) {
 	out.undoneCost -= out.chunks.cost(out.base, done)
 	out.unseenCost -= out.chunks.cost(max(out.base, out.seen), done)
 	out.chunks.release(done)
@@ -35,24 +35,24 @@ func (out *sendHalf) release(t *Table, done uint64) {
 			break
 		}
 		n++
-		out.delivered(t, m)
+		out.delivered(v, m)
 	}
 	out.outstanding.drop(n)
 }
 
 // delivered settles and frees a message that the peer is done with. No chunk may refer to it any more.
-func (out *sendHalf) delivered(t *Table, m *message) {
+func (out *sendHalf) delivered(v *env, m *message) {
 	out.acknowledged++
 	if !m.settled {
 		out.peerFull = false
 	}
-	out.limits.acknowledged(m, out.sendWindow(t), t.now)
-	m.leave(t, Delivered, false)
-	t.spare.Give(m)
+	out.limits.acknowledged(m, out.sendWindow(v), v.now)
+	m.leave(v, Delivered, false)
+	v.spare.Give(m)
 }
 
 // takenByPeer settles the messages that end in the range of TAKEN chunk n.
-func (out *sendHalf) takenByPeer(t *Table, n uint64, ch *frame.Chunk) {
+func (out *sendHalf) takenByPeer(v *env, n uint64, ch *frame.Chunk) {
 	list := out.outstanding.list()
 	first := order.Search(len(list), func(i int) bool { return list[i].end+ch.Count > ch.Number })
 	last := first
@@ -64,7 +64,7 @@ func (out *sendHalf) takenByPeer(t *Table, n uint64, ch *frame.Chunk) {
 		out.erase(m)
 		out.ackedEnd = max(out.ackedEnd, m.end)
 		out.ackedBy = max(out.ackedBy, n)
-		out.delivered(t, m)
+		out.delivered(v, m)
 	}
 	out.outstanding.cut(first, last)
 }
@@ -84,7 +84,7 @@ func (out *sendHalf) forgotten(h *frame.Header, followed uint64) bool {
 func (out *sendHalf) forgetLastTaken() { out.ackedBy = 0 }
 
 // refusedByPeer processes a REFUSE chunk: the peer has rejected a message from this side.
-func (out *sendHalf) refusedByPeer(t *Table, a *frame.Chunk) {
+func (out *sendHalf) refusedByPeer(v *env, a *frame.Chunk) {
 	if !out.handshake.inCurrentStream(a.Inc, a.Number) {
 		return
 	}
@@ -104,12 +104,12 @@ func (out *sendHalf) refusedByPeer(t *Table, a *frame.Chunk) {
 	}
 	for _, m := range out.outstanding.list() {
 		if m.end == a.Number {
-			m.settle(t, outcome, a.Code&refuseAgain != 0)
+			m.settle(v, outcome, a.Code&refuseAgain != 0)
 			out.makeTombstones(m)
 			if outcome == PeerMoved {
 				// The owner gets back the queued messages for that endpoint, so that they can follow m in order.
 				out.flows.forget(flow{m.From, m.To})
-				out.giveBack(t, m.To.Entity())
+				out.giveBack(v, m.To.Entity())
 			}
 			return
 		}
@@ -117,57 +117,57 @@ func (out *sendHalf) refusedByPeer(t *Table, a *frame.Chunk) {
 }
 
 // giveBack settles all queued messages for an endpoint as Unsent.
-func (out *sendHalf) giveBack(t *Table, entity address.Address) {
+func (out *sendHalf) giveBack(v *env, entity address.Address) {
 	for _, q := range append([]*message(nil), out.queue.list()...) {
 		if q.To.Within(entity) {
-			out.unqueue(t, q)
-			q.settle(t, Unsent, false)
+			out.unqueue(v, q)
+			q.settle(v, Unsent, false)
 		}
 	}
 }
 
 // cancelPart settles the partly sent message as not delivered. A final tombstone tells the receiver that the rest will
 // not come.
-func (out *sendHalf) cancelPart(t *Table, outcome Outcome) {
+func (out *sendHalf) cancelPart(v *env, outcome Outcome) {
 	m := out.part
 	out.part = nil
 	out.makeTombstones(m)
 	out.number(chunk{flags: tombEnd, message: m})
 	m.end = out.next - 1
 	out.outstanding.add(m)
-	m.settle(t, outcome, false)
+	m.settle(v, outcome, false)
 }
 
 // settleMoved settles, in order, the messages in flight to an endpoint that has moved away from a peer that is gone.
 // Those that cannot have been delivered are Unsent, so that they follow the endpoint.
-func (out *sendHalf) settleMoved(t *Table, entity address.Address) {
+func (out *sendHalf) settleMoved(v *env, entity address.Address) {
 	for _, m := range out.outstanding.list() {
 		if !m.settled && m.To.Within(entity) {
 			out.makeTombstones(m)
 			if out.probe.cancels(m) {
-				m.settle(t, Unsent, false)
+				m.settle(v, Unsent, false)
 			} else {
-				m.settle(t, ExpiredNoRuntime, true)
+				m.settle(v, ExpiredNoRuntime, true)
 			}
 		}
 	}
 	if m := out.part; m != nil && m.To.Within(entity) {
-		out.cancelPart(t, Unsent)
+		out.cancelPart(v, Unsent)
 	}
 }
 
 // abandon settles all posted messages with outcome o, and drops them.
-func (out *sendHalf) abandon(t *Table, o Outcome) {
+func (out *sendHalf) abandon(v *env, o Outcome) {
 	duplicate := o == Superseded // the duplicate may have restored these queued messages, and may deliver them
 	returned := o == Legacy || o == Discarded || (o == PeerForbidden || o == NotEncrypted) && out.probe.frames == 0
 	for _, m := range out.outstanding.list() {
-		m.leave(t, o, !returned)
+		m.leave(v, o, !returned)
 	}
 	if out.part != nil {
-		out.part.settle(t, o, duplicate)
+		out.part.settle(v, o, duplicate)
 	}
 	for _, m := range out.queue.list() {
-		m.settle(t, o, duplicate)
+		m.settle(v, o, duplicate)
 	}
 	out.outstanding = fifo[*message]{}
 	out.part = nil
@@ -176,11 +176,11 @@ func (out *sendHalf) abandon(t *Table, o Outcome) {
 }
 
 // dropExpired frees the outstanding messages, all of which must have their outcome.
-func (out *sendHalf) dropExpired(t *Table) {
+func (out *sendHalf) dropExpired(v *env) {
 	if out.outstanding.len() > 0 {
 		for _, m := range out.outstanding.list() {
 			out.erase(m)
-			m.leave(t, Expired, true)
+			m.leave(v, Expired, true)
 		}
 		out.chunks.compact(out.next-1, 0)
 	}

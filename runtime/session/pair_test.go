@@ -314,8 +314,8 @@ func TestForgottenSession(t *testing.T) {
 			s.Advance(p.now)
 		}
 		p.run(forgets)
-		if s.sessions.Len() != 0 {
-			t.Fatalf("side %d remembers %d sessions that were idle for too long", forgets, s.sessions.Len())
+		if s.sessions.byID.Len() != 0 {
+			t.Fatalf("side %d remembers %d sessions that were idle for too long", forgets, s.sessions.byID.Len())
 		}
 		p.from(0, 11, relayStub)
 		p.from(1, 11, relayStub)
@@ -332,7 +332,7 @@ func TestAStepOfTheClockDropsNoSession(t *testing.T) {
 	s := p.sides[0]
 	s.Advance(p.now + 1000*DefaultNumbers().Forget)
 	s.Flush()
-	if s.sessions.Len() != 1 {
+	if s.sessions.byID.Len() != 1 {
 		t.Error("the session was dropped")
 	}
 }

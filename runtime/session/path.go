@@ -1,7 +1,5 @@
 package session
 
-import "github.com/hyroute/hyroute/runtime/address"
-
 // pathState is this side's view of a path's health (session.md 4.1).
 type pathState uint8
 
@@ -65,131 +63,35 @@ func (pt *path) history() *failureHistory {
 	return &pt.peer.failureHistory
 }
 
-// ChannelOpened reports that stub is an open data channel to url. node is the relay to that peer's own node. If the
-// peer already has Numbers.Channels channels, the oldest is closed.
-func (t *Table) ChannelOpened(url address.Address, node, stub uint64) {
-	p := t.peer(url, node)
-	if len(p.sessions) == 0 {
-		p.session(t, Key{Set: Relay | Direct})
-	}
-	if len(p.sessions) == 0 { // the table is full
-		t.act(&CloseChannel{Stub: stub, Peer: url})
-		return
-	}
-	if t.channels[stub] != nil {
-		return
-	}
-	if len(p.channels) == t.numbers.Channels {
-		oldest := p.channels[0].stub
-		t.act(&CloseChannel{Stub: oldest, Peer: url})
-		t.ChannelGone(oldest, "surplus")
-	}
-	pt := &path{peer: p, stub: stub}
-	p.channels = append(p.channels, pt)
-	t.channels[stub] = pt
-	t.touch(p)
-}
-
-// ChannelGone reports that a data channel has closed.
-func (t *Table) ChannelGone(stub uint64, reason string) {
-	pt := t.channels[stub]
-	if pt == nil {
-		return
-	}
-	delete(t.channels, stub)
-	p := pt.peer
-	for i, other := range p.channels {
-		if other == pt {
-			p.channels = append(p.channels[:i:i], p.channels[i+1:]...)
-			break
-		}
-	}
-	for _, s := range p.sessions {
-		s.tx.forgetCursor(pt)
-	}
-	p.pathReason = reason
-	t.touch(p)
-}
-
-// ChannelParallel reports whether a data channel's transport spreads large frames over several connections, and
-// whether it is still trying how many to use.
-func (t *Table) ChannelParallel(stub uint64, parallel, trying bool) {
-	if pt := t.channels[stub]; pt != nil {
-		t.mark(pt.peer)
-		pt.flight.parallel = parallel
-		pt.flight.trying = trying
-	}
-}
-
-// Channels returns the number of data channels to url, whether one of them is good, and the time before which no new
-// one should be set up.
-func (t *Table) Channels(url address.Address) (open int, usable bool, holdUntil uint64) {
-	p := t.peers[url]
-	if p == nil {
-		return 0, false, 0
-	}
-	for _, pt := range p.channels {
-		usable = usable || pt.state == good
-	}
-	return len(p.channels), usable, p.holdUntil
-}
-
 // ready reports whether the path accepts chunks, leaving aside its allowance for this step.
-func (pt *path) ready(t *Table) bool {
+func (pt *path) ready(v *env) bool {
 	if pt.relay != nil {
-		return pt.relay.live && !pt.relay.blocked && t.now >= pt.pausedUntil
+		return pt.relay.live && !pt.relay.blocked && v.now >= pt.pausedUntil
 	}
 	return !pt.blocked
 }
 
-func (pt *path) writable(t *Table) bool { return pt.ready(t) && pt.allowance().left(t) }
+func (pt *path) writable(v *env) bool { return pt.ready(v) && pt.allowance().left(v) }
 
 func (pt *path) open() bool { return pt.relay == nil || pt.relay.live }
 
 // wokenLate discards the unanswered PINGs after this runtime was suspended, and puts a good path into doubt.
-func (pt *path) wokenLate(t *Table) {
+func (pt *path) wokenLate(v *env) {
 	pt.pings = nil
 	pt.unanswered = 0
 	pt.silentSince = 0
 	pt.nextPing = 0
 	if pt.state == good {
-		pt.intoDoubt(t, "woken-late")
+		pt.intoDoubt(v, "woken-late")
 	}
 }
 
-// NetworkChanged reports that this runtime has moved to another network. Results from the old network no longer apply:
-// data channels are in doubt until they answer a PING, and their hold-downs end.
-func (t *Table) NetworkChanged() {
-	for _, p := range t.inOrder() {
-		p.holdUntil = min(p.holdUntil, t.now)
-		for _, pt := range p.channels {
-			pt.intoDoubt(t, "network-changed")
-		}
-		t.askChannels(p)
-	}
-}
-
-// AskChannels sends a PING on each data channel to url, even if there is no traffic.
-func (t *Table) AskChannels(url address.Address) {
-	if p := t.peers[url]; p != nil {
-		t.askChannels(p)
-	}
-}
-
-func (t *Table) askChannels(p *peer) {
-	for _, pt := range p.channels {
-		pt.pingWanted = true
-		pt.nextPing = 0
-		t.touch(p)
-	}
-}
-
-func (pt *path) intoDoubt(t *Table, why string) {
+func (pt *path) intoDoubt(v *env, why string) {
 	if pt.state != good {
 		return
 	}
 	pt.state = inDoubt
-	pt.doubtSince = t.now
+	pt.doubtSince = v.now
 	pt.nextPing = 0
 	pt.hedge.since = 0
 	pt.peer.pathReason = why
@@ -199,19 +101,19 @@ func (pt *path) intoDoubt(t *Table, why string) {
 }
 
 // holdDown holds the path down, for a time that doubles with each failure.
-func (pt *path) holdDown(t *Table) {
+func (pt *path) holdDown(v *env) {
 	p := pt.peer
 	if history := pt.history(); pt.state != heldDown {
 		history.fails++
 		hold := uint64(1000) << min(history.fails-1, 16)
-		history.holdUntil = t.now + min(hold, t.numbers.MaxHold)
+		history.holdUntil = v.now + min(hold, v.numbers.MaxHold)
 		pt.state = heldDown
-		pt.heldSince = t.now
+		pt.heldSince = v.now
 		pt.smallOK = false
 		pt.largeOK = false
 		p.pathReason = "condemned"
-		if pt.relay == nil && p.decides(t) {
-			t.act(&RestartChannel{Stub: pt.stub, Peer: p.url})
+		if pt.relay == nil && p.decides(v) {
+			v.act(&RestartChannel{Stub: pt.stub, Peer: p.url})
 		}
 	}
 	pt.streak = 0
@@ -219,56 +121,56 @@ func (pt *path) holdDown(t *Table) {
 	pt.silentSince = 0
 }
 
-// updateState updates the path's state from its PINGs and timers (session.md 4.1).
-func (pt *path) updateState(t *Table) {
-	n := &t.numbers
+// updateState updates the path's state from its PINGs and timers (session.md 4.1). It reports whether a data
+// channel is to be closed.
+func (pt *path) updateState(v *env) (abandoned bool) {
+	n := &v.numbers
 	p := pt.peer
 	if !pt.healthChecked() {
 		pt.state = good
-		return
+		return false
 	}
 	if pt.relay != nil && pt.state != heldDown && pt.flight.movedAt > max(pt.leaseStart, pt.doubtSince) {
 		pt.leaseStart = pt.flight.movedAt // a relay that moves chunks works, however long its PINGs take
 		pt.state = good
 	}
-	for pt.relay == nil && len(pt.pings) > 0 && t.now > pt.pings[0].at+n.Lease {
+	for pt.relay == nil && len(pt.pings) > 0 && v.now > pt.pings[0].at+n.Lease {
 		pt.streak = 0 // an answer would be too old to prove anything
 		pt.pings = pt.pings[1:]
 	}
-	silent := pt.relay == nil && pt.unanswered >= n.CondemnPings && t.now >= pt.silentSince+n.Condemn
+	silent := pt.relay == nil && pt.unanswered >= n.CondemnPings && v.now >= pt.silentSince+n.Condemn
 	switch pt.state {
 	case good:
-		if !pt.failuresCleared && t.now >= pt.goodSince+n.Forgive {
+		if !pt.failuresCleared && v.now >= pt.goodSince+n.Forgive {
 			pt.history().fails = 0
 			pt.failuresCleared = true
 		}
-		if pt.leaseRuns(t) && t.now > pt.leaseStart+n.Lease {
-			pt.intoDoubt(t, "lease-over")
+		if pt.leaseRuns(v) && v.now > pt.leaseStart+n.Lease {
+			pt.intoDoubt(v, "lease-over")
 		}
-		pt.checkLate(t)
+		pt.checkLate(v)
 	case inDoubt:
-		if silent && t.now >= pt.doubtSince+n.Condemn {
-			pt.holdDown(t)
+		if silent && v.now >= pt.doubtSince+n.Condemn {
+			pt.holdDown(v)
 		}
 	case unvalidated, heldDown:
-		if pt.valid(t) {
-			pt.becomeGood(t, "validated")
+		if pt.valid(v) {
+			pt.becomeGood(v, "validated")
 			break
 		}
-		if pt.relay == nil && pt.state == heldDown && p.hasTraffic(t) &&
-			t.now >= max(pt.heldSince, pt.leaseStart)+n.Abandon {
-			t.act(&CloseChannel{Stub: pt.stub, Peer: p.url})
-			t.ChannelGone(pt.stub, "abandoned")
-			break
+		if pt.relay == nil && pt.state == heldDown && p.hasTraffic(v) &&
+			v.now >= max(pt.heldSince, pt.leaseStart)+n.Abandon {
+			return true
 		}
 		if silent {
-			pt.holdDown(t)
+			pt.holdDown(v)
 		}
 	}
+	return false
 }
 
 // leaseRuns reports whether the end of the lease would put the path into doubt.
-func (pt *path) leaseRuns(t *Table) bool { return pt.expectsAnswers(t) && !pt.allAnswered() }
+func (pt *path) leaseRuns(v *env) bool { return pt.expectsAnswers(v) && !pt.allAnswered() }
 
 // allAnswered reports whether a good channel has answered every PING. Such a channel stays good while no PINGs are
 // sent. If it dies meanwhile, hedging covers the next message.
@@ -279,18 +181,18 @@ func (pt *path) allAnswered() bool {
 // valid reports whether an unvalidated or held-down path may become good. A small and a large PING must have been
 // answered, and the lease must be running. After a failure, the path also needs three answers in a row, and its
 // hold-down must have ended.
-func (pt *path) valid(t *Table) bool {
+func (pt *path) valid(v *env) bool {
 	large := pt.largeOK || pt.relay != nil // a relay needs no large PING: the node reports oversized frames
-	if !pt.smallOK || !large || t.now > pt.leaseStart+t.numbers.Lease {
+	if !pt.smallOK || !large || v.now > pt.leaseStart+v.numbers.Lease {
 		return false
 	}
 	history := pt.history()
-	return history.fails == 0 || pt.streak >= 3 && t.now >= history.holdUntil
+	return history.fails == 0 || pt.streak >= 3 && v.now >= history.holdUntil
 }
 
-func (pt *path) becomeGood(t *Table, why string) {
+func (pt *path) becomeGood(v *env, why string) {
 	pt.state = good
-	pt.goodSince = t.now
+	pt.goodSince = v.now
 	pt.failuresCleared = pt.history().fails == 0
 	pt.peer.pathReason = why
 	for _, s := range pt.peer.sessions {
@@ -299,17 +201,17 @@ func (pt *path) becomeGood(t *Table, why string) {
 }
 
 // wake returns when the path next needs updateState or a PING, or 0 for never.
-func (pt *path) wake(t *Table) uint64 {
-	n := &t.numbers
+func (pt *path) wake(v *env) uint64 {
+	n := &v.numbers
 	p := pt.peer
-	at := pt.pingDue(t)
-	traffic := p.hasTraffic(t)
+	at := pt.pingDue(v)
+	traffic := p.hasTraffic(v)
 	switch pt.state {
 	case good:
-		if pt.leaseRuns(t) {
+		if pt.leaseRuns(v) {
 			at = earlier(at, pt.leaseStart+n.Lease+1)
 		}
-		late, _ := pt.lateAt(t)
+		late, _ := pt.lateAt(v)
 		at = earlier(at, late)
 		if !pt.failuresCleared {
 			at = earlier(at, pt.goodSince+n.Forgive)
@@ -322,7 +224,7 @@ func (pt *path) wake(t *Table) uint64 {
 		if pt.relay == nil && pt.unanswered >= n.CondemnPings {
 			at = earlier(at, pt.silentSince+n.Condemn)
 		}
-		if history := pt.history(); history.fails > 0 && pt.streak >= 3 && history.holdUntil > t.now {
+		if history := pt.history(); history.fails > 0 && pt.streak >= 3 && history.holdUntil > v.now {
 			at = earlier(at, history.holdUntil)
 		}
 		if pt.relay == nil && pt.state == heldDown && traffic {
@@ -333,12 +235,12 @@ func (pt *path) wake(t *Table) uint64 {
 }
 
 // wakeRelay is wake for a relay. It also covers the end of a pause.
-func (pt *path) wakeRelay(t *Table) uint64 {
-	at := pt.relayPingDue(t)
+func (pt *path) wakeRelay(v *env) uint64 {
+	at := pt.relayPingDue(v)
 	if pt.healthChecked() {
-		at = pt.wake(t)
+		at = pt.wake(v)
 	}
-	if pt.pausedUntil > t.now && pt.open() {
+	if pt.pausedUntil > v.now && pt.open() {
 		at = earlier(at, pt.pausedUntil)
 	}
 	return at

@@ -49,12 +49,12 @@ func (pt *path) snapshot(c *snapshot.Codec) {
 }
 
 // snapshotRelayed is snapshot for a path through a relay.
-func (pt *path) snapshotRelayed(c *snapshot.Codec, t *Table) {
+func (pt *path) snapshotRelayed(c *snapshot.Codec, relays *relayList) {
 	stub := pt.relay.stub
 	c.Uint64(&stub)
 	pt.snapshot(c)
 	if c.Reading() {
-		r := t.findRelay(stub)
+		r := relays.find(stub)
 		if r == nil {
 			c.Fail(errReference)
 			return
@@ -86,14 +86,14 @@ func (cur *cursor) snapshotTurn(c *snapshot.Codec, s *Session) {
 	cur.path.waiting.snapshotTurn(c, cur.turn)
 }
 
-// snapshotWaiting writes or reads the peers that wait for the relay, in a format without schedulers. compat(0.7.0)
-func (r *relay) snapshotWaiting(c *snapshot.Codec, t *Table) {
+// snapshotWaiting writes or reads the peers that wait for relay r, in a format without schedulers. compat(0.7.0)
+func (t *Table) snapshotWaiting(c *snapshot.Codec, r *relay) {
 	var peers []*peer
 	if r.blocked {
-		peers = t.behind(r.stub)
+		peers = t.peers.behind(r.stub)
 	}
 	if c.Since(10) {
-		peers = t.snapshotPeerList(c, peers)
+		peers = t.peers.snapshotList(c, peers)
 	}
 	if !c.Reading() {
 		return

@@ -34,17 +34,17 @@ func (in *receiveHalf) awaited() bool {
 }
 
 // restorePending restores the entry of a message that an earlier run had already taken or refused.
-func (in *receiveHalf) restorePending(t *Table, entry pendingReceipt) {
+func (in *receiveHalf) restorePending(v *env, entry pendingReceipt) {
 	if entry.code == RefuseMoved {
 		in.flows.markMoved(entry.flow, entry.begin)
 	}
 	in.pending.add(entry)
 	in.pendingCost += entry.cost
-	in.releaseSeenRefusals(t)
+	in.releaseSeenRefusals(v)
 }
 
 // markTaken marks messages as taken. It is fastest in the usual case that the receipts are in stream order.
-func (in *receiveHalf) markTaken(t *Table, receipts []Receipt) {
+func (in *receiveHalf) markTaken(v *env, receipts []Receipt) {
 	list := in.pending.list()
 	next := 0
 	changed := 0
@@ -59,14 +59,14 @@ func (in *receiveHalf) markTaken(t *Table, receipts []Receipt) {
 			changed = max(changed, next)
 		}
 	}
-	in.settlePending(t, changed)
+	in.settlePending(v, changed)
 }
 
 // takeAll counts everything that was received as taken, so that done shows the peer how far this side has got.
-func (in *receiveHalf) takeAll(t *Table) {
+func (in *receiveHalf) takeAll(v *env) {
 	if end := in.handledEnd(); end > in.rseen {
-		in.dropOpen(t)
-		in.dropBuffer(t)
+		in.dropOpen(v)
+		in.dropBuffer(v)
 		in.rseen = end
 		in.restoredPending = nil
 	}
@@ -74,12 +74,12 @@ func (in *receiveHalf) takeAll(t *Table) {
 	for i := range list {
 		list[i].state = taken
 	}
-	in.settlePending(t, len(list))
+	in.settlePending(v, len(list))
 }
 
 // settlePending removes the taken messages among the first n entries of pending. Those at the front advance done, and
 // those behind a pending entry are acknowledged by a TAKEN chunk.
-func (in *receiveHalf) settlePending(t *Table, n int) {
+func (in *receiveHalf) settlePending(v *env, n int) {
 	kept := 0
 	list := in.pending.list()
 	done := in.done()
@@ -100,9 +100,9 @@ func (in *receiveHalf) settlePending(t *Table, n int) {
 	in.pending.cut(kept, n)
 	if kept > 0 && kept < n {
 		in.flows.trim(in.done())
-		in.flows.compact(in.pending.list(), t.numbers.Flows)
+		in.flows.compact(in.pending.list(), v.numbers.Flows)
 	}
 	if after := in.done(); after != done {
-		in.ack.doneAdvanced(t, done, after, in.pending.len() > 0)
+		in.ack.doneAdvanced(v, done, after, in.pending.len() > 0)
 	}
 }

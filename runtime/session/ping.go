@@ -22,45 +22,45 @@ type ping struct {
 }
 
 // pingDue returns when the next PING is due, or 0 if none is needed.
-func (pt *path) pingDue(t *Table) uint64 {
+func (pt *path) pingDue(v *env) uint64 {
 	if pt.relay != nil {
-		return pt.relayPingDue(t)
+		return pt.relayPingDue(v)
 	}
-	if pt.state != unvalidated && !pt.pingWanted && !pt.peer.hasTraffic(t) {
+	if pt.state != unvalidated && !pt.pingWanted && !pt.peer.hasTraffic(v) {
 		return 0
 	}
-	if pt.allAnswered() && pt.flight.awaitsRoom(t) {
-		return t.now
+	if pt.allAnswered() && pt.flight.awaitsRoom(v) {
+		return v.now
 	}
-	return max(pt.nextPing, t.now)
+	return max(pt.nextPing, v.now)
 }
 
 // ping sends a PING on a data channel if one is due. A channel that is not good gets large PINGs once a small one was
 // answered, until a large one is answered too. A new channel gets a small and a large PING together.
-func (pt *path) ping(t *Table) {
-	due := pt.pingDue(t)
-	if due == 0 || due > t.now {
+func (pt *path) ping(v *env) {
+	due := pt.pingDue(v)
+	if due == 0 || due > v.now {
 		return
 	}
 	begins := pt.state == unvalidated && !pt.measured && pt.unanswered == 0
 	large := pt.state != good && pt.smallOK && !pt.largeOK
-	if large && t.now < pt.nextLarge {
-		pt.skipPing(t)
+	if large && v.now < pt.nextLarge {
+		pt.skipPing(v)
 		return
 	}
-	pt.sendPing(t, large)
+	pt.sendPing(v, large)
 	if begins {
-		pt.sendPing(t, true)
+		pt.sendPing(v, true)
 	}
 }
 
 // skipPing counts a large PING as unanswered without sending it. On a link that is too slow to answer one in time, one
 // in each interval would leave no room for the relay's traffic.
-func (pt *path) skipPing(t *Table) {
-	pt.nextPing = t.now + t.numbers.Ping
+func (pt *path) skipPing(v *env) {
+	pt.nextPing = v.now + v.numbers.Ping
 	pt.pingWanted = false
 	if pt.unanswered == 0 {
-		pt.silentSince = t.now
+		pt.silentSince = v.now
 	}
 	pt.unanswered++
 }
@@ -75,38 +75,38 @@ func (pt *path) largeInFlight() bool {
 	return false
 }
 
-func (pt *path) sendPing(t *Table, large bool) {
-	nonce := pt.newPing(t, large)
+func (pt *path) sendPing(v *env, large bool) {
+	nonce := pt.newPing(v, large)
 	pad := 0
 	if large {
-		pad = t.numbers.Probe
+		pad = v.numbers.Probe
 	}
 	if large && pt.state != inDoubt && !pt.flight.fast {
-		pt.nextLarge = t.now + t.numbers.Ping<<min(2*pt.largeTries, 6)
+		pt.nextLarge = v.now + v.numbers.Ping<<min(2*pt.largeTries, 6)
 		pt.largeTries++
 	}
-	pt.transmitPing(t, nonce, pad)
+	pt.transmitPing(v, nonce, pad)
 }
 
 // transmitPing sends a PING in the peer's first session. That may be an idle one which the peer has lost while it
 // answers in others. The peer then drops short frames, so after shortPings without an answer the PING has a hello.
-func (pt *path) transmitPing(t *Table, nonce uint32, pad int) {
+func (pt *path) transmitPing(v *env, nonce uint32, pad int) {
 	sessions := pt.peer.sessions
 	hello := len(sessions) > 1 && pt.unanswered > shortPings
-	sessions[0].transmitBare(t, pt, bareFrame{ping: nonce, pad: pad, hello: hello})
+	sessions[0].transmitBare(v, pt, bareFrame{ping: nonce, pad: pad, hello: hello})
 }
 
 // timeByPing measures the path's delay with a PING after each eighth of the in-flight limit. It is for chunks that are
 // sent on two paths, whose acknowledgement does not say which path delivered them.
-func (pt *path) timeByPing(t *Table) {
+func (pt *path) timeByPing(v *env) {
 	f := &pt.flight
 	last := len(pt.pings) - 1
 	covered := f.clearedBytes
 	if last >= 0 && pt.pings[last].ahead > 0 {
 		covered = max(covered, pt.pings[last].sentBytes)
 	}
-	if int(f.sentBytes-covered) >= f.limit(t)/8 && len(pt.pings) < fastPings {
-		pt.sendTimingPing(t)
+	if int(f.sentBytes-covered) >= f.limit(v)/8 && len(pt.pings) < fastPings {
+		pt.sendTimingPing(v)
 	}
 }
 
@@ -114,37 +114,37 @@ func (pt *path) timeByPing(t *Table) {
 func (pt *path) isTimed() bool { return len(pt.pings) > 0 && pt.pings[len(pt.pings)-1].ahead > 0 }
 
 // sendTimingPing sends a PING whose answer times the bytes in flight.
-func (pt *path) sendTimingPing(t *Table) {
+func (pt *path) sendTimingPing(v *env) {
 	ahead := pt.flight.inFlight()
-	pt.sendPing(t, false)
+	pt.sendPing(v, false)
 	pt.pings[len(pt.pings)-1].ahead = ahead
 }
 
 // timedByPing treats the answer to a PING from sendTimingPing as an acknowledgement of the data sent before it.
-func (pt *path) timedByPing(t *Table, p ping) {
-	needed := pt.flight.applySample(t, congestion.Sample{At: p.at, Since: p.since, Bytes: p.ahead}, pt.relay != nil)
+func (pt *path) timedByPing(v *env, p ping) {
+	needed := pt.flight.applySample(v, congestion.Sample{At: p.at, Since: p.since, Bytes: p.ahead}, pt.relay != nil)
 	for _, s := range pt.peer.active() {
 		if s.tx.bulk.until != 0 && s.tx.use.has(pt) {
-			s.demandSendWindow(t, needed)
+			s.demandSendWindow(v, needed)
 		}
 	}
-	pt.flight.bound(t, pt.peer)
+	pt.flight.bound(v, pt.peer)
 }
 
 // newPing records a PING on this path and returns its nonce. The caller sends the frame.
-func (pt *path) newPing(t *Table, large bool) (nonce uint32) {
+func (pt *path) newPing(v *env, large bool) (nonce uint32) {
 	if pt.relay != nil && len(pt.pings) >= pt.maxRelayPings() {
 		pt.pings = pt.pings[1:]
 	}
-	if pt.allAnswered() && t.now > pt.leaseStart+t.numbers.Ping {
-		pt.leaseStart = t.now - t.numbers.Ping // after a pause, allow as long for the answer as in steady traffic
+	if pt.allAnswered() && v.now > pt.leaseStart+v.numbers.Ping {
+		pt.leaseStart = v.now - v.numbers.Ping // after a pause, allow as long for the answer as in steady traffic
 	}
-	pt.nextPing = t.now + t.numbers.Ping
+	pt.nextPing = v.now + v.numbers.Ping
 	pt.pingWanted = false
-	p := ping{nonce: t.random.Nonce(), at: t.now, large: large, sentBytes: pt.flight.sentBytes, since: pt.flight.since}
+	p := ping{nonce: v.random.Nonce(), at: v.now, large: large, sentBytes: pt.flight.sentBytes, since: pt.flight.since}
 	pt.pings = append(pt.pings, p)
 	if pt.unanswered == 0 {
-		pt.silentSince = t.now
+		pt.silentSince = v.now
 	}
 	pt.unanswered++
 	return p.nonce
@@ -159,26 +159,26 @@ func (pt *path) maxRelayPings() int {
 
 // pingRelay sends a PING on a relay if one is due. If the peer has another relay, PINGs check this one's health, as on
 // a data channel.
-func (pt *path) pingRelay(t *Table) {
+func (pt *path) pingRelay(v *env) {
 	// The allowance is ignored here. Otherwise every peer with an overdue PING would be visited again in each step.
-	if due := pt.relayPingDue(t); due == 0 || due > t.now {
+	if due := pt.relayPingDue(v); due == 0 || due > v.now {
 		return
 	}
-	if pt.flight.stuck(t) && !pt.isTimed() { // repeated chunks give no samples, so the limit could not grow
-		pt.sendTimingPing(t)
+	if pt.flight.stuck(v) && !pt.isTimed() { // repeated chunks give no samples, so the limit could not grow
+		pt.sendTimingPing(v)
 	} else {
-		pt.sendPing(t, false)
+		pt.sendPing(v, false)
 	}
 }
 
 // relayPingDue returns when the next PING on a relay is due, or 0 if none is needed.
-func (pt *path) relayPingDue(t *Table) uint64 {
+func (pt *path) relayPingDue(v *env) uint64 {
 	if !pt.open() || pt.relay.blocked || len(pt.peer.sessions) == 0 { // a PING needs a session's frame
 		return 0
 	}
-	doubted := pt.state != good || pt.peer.chooseRelay(t).state != good
-	wanted := pt.healthChecked() && (pt.expectsAnswers(t) || doubted && pt.peer.hasTraffic(t))
-	pause := t.numbers.Ping
+	doubted := pt.state != good || pt.peer.chooseRelay(v).state != good
+	wanted := pt.healthChecked() && (pt.expectsAnswers(v) || doubted && pt.peer.hasTraffic(v))
+	pause := v.numbers.Ping
 	for _, s := range pt.peer.active() {
 		// No PING is needed before the peer has answered: the answer to the first frame measures the first round trip.
 		if !s.handshake.knows || !s.tx.use.has(pt) {
@@ -190,23 +190,23 @@ func (pt *path) relayPingDue(t *Table) uint64 {
 		if !hedged && (s.tx.use[0] != pt || !s.tx.awaitsAck()) {
 			continue
 		}
-		if s.tx.use.usesLoneRelay() && !pt.pingMakesRoom(t) {
+		if s.tx.use.usesLoneRelay() && !pt.pingMakesRoom(v) {
 			continue
 		}
 		wanted = true
 		switch {
-		case pt.unanswered == 0 && pt.flight.awaitsRoom(t):
+		case pt.unanswered == 0 && pt.flight.awaitsRoom(v):
 			pause = 0 // the answer is an acknowledgement without the usual delay
-		case pt.unanswered == 0 && (hedged || pt.flight.stuck(t)):
-			pause = min(pause, t.numbers.AckDelay)
+		case pt.unanswered == 0 && (hedged || pt.flight.stuck(v)):
+			pause = min(pause, v.numbers.AckDelay)
 		case s.tx.rto != 0 && pt.unanswered < fastPings && !s.tx.use.usesLoneRelay():
 			pause = min(pause, max(fastPing, pt.srtt/2))
 		}
 	}
 	due := pt.checkAt
 	if wanted {
-		early := min(t.numbers.Ping-pause, pt.nextPing)
-		due = earlier(due, max(pt.nextPing-early, t.now, pt.pausedUntil))
+		early := min(v.numbers.Ping-pause, pt.nextPing)
+		due = earlier(due, max(pt.nextPing-early, v.now, pt.pausedUntil))
 	}
 	return due
 }
@@ -214,16 +214,16 @@ func (pt *path) relayPingDue(t *Table) uint64 {
 // pingMakesRoom reports whether the path's limit is full, and no PING is on its way whose answer would make room. Only
 // then does a lone relay get a periodic PING. It has no rival whose health would matter, acknowledgements measure its
 // round trip, and the retransmission timeout asks about a loss. Further PINGs would only add to an overload.
-func (pt *path) pingMakesRoom(t *Table) bool {
+func (pt *path) pingMakesRoom(v *env) bool {
 	last := len(pt.pings) - 1
 	onItsWay := last >= 0 && pt.pings[last].sentBytes >= pt.flight.clearedBytes
-	return pt.flight.full(t) && !onItsWay
+	return pt.flight.full(v) && !onItsWay
 }
 
 // mayHaveLostNotice reports whether a lone relay that used to answer promptly has left both chunks and a PING
 // unanswered. A server gets every notice of its node.
-func (pt *path) mayHaveLostNotice(t *Table) bool {
-	if pt.relay == nil || pt.relay.inProcess || pt.srtt > t.numbers.MinRTO || len(pt.pings) == 0 {
+func (pt *path) mayHaveLostNotice(v *env) bool {
+	if pt.relay == nil || pt.relay.inProcess || pt.srtt > v.numbers.MinRTO || len(pt.pings) == 0 {
 		return false
 	}
 	for _, s := range pt.peer.active() {
@@ -236,20 +236,20 @@ func (pt *path) mayHaveLostNotice(t *Table) bool {
 
 // receivePong processes the answer to a PING, and returns that PING. It ignores the answer unless the PING is in this
 // path's list.
-func (pt *path) receivePong(t *Table, nonce uint32) (answered ping, known bool) {
+func (pt *path) receivePong(v *env, nonce uint32) (answered ping, known bool) {
 	for i, p := range pt.pings {
 		if p.nonce != nonce {
 			continue
 		}
 		if pt.relay != nil {
 			if i > 0 && pt.pings[i-1].sentBytes >= pt.returned {
-				pt.recoverLoss(t)
+				pt.recoverLoss(v)
 			}
 			pt.pings = pt.pings[i+1:]
 		} else {
 			pt.pings = append(pt.pings[:i:i], pt.pings[i+1:]...)
 		}
-		pt.answered(t, p)
+		pt.answered(v, p)
 		return p, true
 	}
 	return ping{}, false
@@ -257,10 +257,10 @@ func (pt *path) receivePong(t *Table, nonce uint32) (answered ping, known bool) 
 
 // recoverLoss resends the unseen chunks after an answer that skipped earlier PINGs. A relay keeps order, so it must
 // have lost those PINGs and the frames around them. That happens when the peer replaces a dead socket.
-func (pt *path) recoverLoss(t *Table) {
+func (pt *path) recoverLoss(v *env) {
 	pt.flight.loseAll()
 	for _, s := range pt.peer.sessions {
-		s.tx.lostBy(t, pt)
+		s.tx.lostBy(v, pt)
 	}
 }
 
@@ -274,24 +274,24 @@ func (pt *path) addRoundTrip(took uint64) {
 }
 
 // answered updates the path's round trip, lease and state from the answer to PING p.
-func (pt *path) answered(t *Table, p ping) {
-	took := t.now - p.at
+func (pt *path) answered(v *env, p ping) {
+	took := v.now - p.at
 	pt.addRoundTrip(took)
 	pt.leaseStart = max(pt.leaseStart, p.at)
-	pt.flight.confirmBytes(t, p.sentBytes, p.at)
+	pt.flight.confirmBytes(v, p.sentBytes, p.at)
 	if p.ahead > 0 {
-		pt.timedByPing(t, p)
+		pt.timedByPing(v, p)
 	} else {
 		pt.flight.Timed(took)
 	}
 	if r := pt.peer.race; r != nil {
-		r.sharing.answered(t, pt, p)
+		r.sharing.answered(v, pt, p)
 	}
 	pt.absent = false
 	if pt.relay != nil {
-		pt.relayAnswered(t, p.at)
+		pt.relayAnswered(v, p.at)
 	}
-	if took > t.numbers.Lease {
+	if took > v.numbers.Lease {
 		return
 	}
 	pt.unanswered = 0
@@ -301,7 +301,7 @@ func (pt *path) answered(t *Table, p ping) {
 		pt.hedge.since = 0
 	}
 	if p.large {
-		pt.flight.probed(t, took)
+		pt.flight.probed(v, took)
 		pt.largeOK = true
 		pt.largeTries = 0
 		pt.nextLarge = 0
@@ -312,13 +312,13 @@ func (pt *path) answered(t *Table, p ping) {
 	case unvalidated:
 		if pt.largeInFlight() {
 			pt.unanswered = 1
-			pt.silentSince = t.now
+			pt.silentSince = v.now
 		} else if !pt.largeOK {
 			pt.nextPing = 0 // send a large PING at once
 		}
 	case inDoubt:
 		if p.at >= pt.doubtSince && pt.largeOK && pt.relay == nil {
-			pt.becomeGood(t, "confirmed")
+			pt.becomeGood(v, "confirmed")
 		}
 	}
 }

@@ -36,12 +36,12 @@ func (p *restartProbe) resetTimer() {
 	p.tries = 0
 }
 
-func (p *restartProbe) pauseAfterLoss(t *Table) uint64 {
-	return min(probePause<<min(p.tries, 16), 2*t.numbers.MinRTO)
+func (p *restartProbe) pauseAfterLoss(v *env) uint64 {
+	return min(probePause<<min(p.tries, 16), 2*v.numbers.MinRTO)
 }
 
 // mayBeLost brings the next probe forward.
-func (p *restartProbe) mayBeLost(t *Table) { p.at = min(p.at, t.now+p.pauseAfterLoss(t)) }
+func (p *restartProbe) mayBeLost(v *env) { p.at = min(p.at, v.now+p.pauseAfterLoss(v)) }
 
 func (p *restartProbe) confirm() {
 	p.pending = false
@@ -80,25 +80,25 @@ func (s *Session) probing() bool {
 }
 
 // sendProbe sends a hello with a PING if one is due. The peer answers such a frame even if it has lost the session.
-func (s *Session) sendProbe(t *Table) {
+func (s *Session) sendProbe(v *env) {
 	if !s.probing() {
 		s.out.probe.resetTimer()
 		return
 	}
-	if t.now < s.out.probe.at {
+	if v.now < s.out.probe.at {
 		return
 	}
 	for _, pt := range s.tx.use {
 		if pt != nil && pt.open() {
 			s.handshake.requireHello()
-			s.transmitBare(t, pt, bareFrame{ping: pt.newPing(t, false)})
+			s.transmitBare(v, pt, bareFrame{ping: pt.newPing(v, false)})
 		}
 	}
-	pause := s.out.probe.pauseAfterLoss(t)
+	pause := s.out.probe.pauseAfterLoss(v)
 	if s.tx.use.usesLoneRelay() && !s.peer.absent { // the node reports a loss, so the answer is probably only late
-		pause = min(t.numbers.MinRTO<<min(s.out.probe.tries, 16), t.numbers.MaxRTO)
+		pause = min(v.numbers.MinRTO<<min(s.out.probe.tries, 16), v.numbers.MaxRTO)
 	}
-	s.out.probe.repeatAt(t.now + pause)
+	s.out.probe.repeatAt(v.now + pause)
 }
 
 // Returned records that the node did not forward a frame. head is the start of that frame, as the NOTICE quotes it.

@@ -92,25 +92,25 @@ func (p *peer) racePaths() (channel, relay *path) {
 }
 
 // comparePaths advances the peer's race. It creates the race at the first backlog while a relay has a grant.
-func (p *peer) comparePaths(t *Table) {
+func (p *peer) comparePaths(v *env) {
 	channel, relay := p.racePaths()
 	if relay == nil && p.race == nil {
 		return
 	}
 	backlog := false
 	for _, s := range p.active() {
-		backlog = s.tx.bulk.update(t, s) || backlog
+		backlog = s.tx.bulk.update(v, s) || backlog
 	}
 	r := p.race
 	switch {
 	case relay == nil:
 		r.busy = false
 	case r != nil && r.channel == channel.stub && r.relay == relay.relay.stub:
-		r.update(t, channel, relay, backlog)
+		r.update(v, channel, relay, backlog)
 	case backlog:
 		p.race = &race{channel: channel.stub, relay: relay.relay.stub}
 		p.race.watch(channel)
-		p.race.update(t, channel, relay, backlog)
+		p.race.update(v, channel, relay, backlog)
 	case r != nil:
 		*r = race{}
 	}
@@ -125,15 +125,15 @@ func (r *race) watch(channel *path) {
 	r.direct.start(channel)
 }
 
-func (r *race) update(t *Table, channel, relay *path, backlog bool) {
+func (r *race) update(v *env, channel, relay *path, backlog bool) {
 	switch {
 	case r.busy:
-		r.elapsed += t.now - r.updated
-	case t.now >= r.updated+raceAgain || !r.running && !r.won:
+		r.elapsed += v.now - r.updated
+	case v.now >= r.updated+raceAgain || !r.running && !r.won:
 		r.watch(channel) // the measurements are out of date
 	}
 	if r.busy || backlog {
-		r.updated = t.now
+		r.updated = v.now
 	}
 	r.busy = backlog
 	if !backlog {
@@ -145,14 +145,14 @@ func (r *race) update(t *Table, channel, relay *path, backlog bool) {
 		r.watch(channel)
 	case r.running:
 		if roundOver {
-			r.judge(t, channel, relay)
+			r.judge(v, channel, relay)
 		}
 	case r.won:
 		if roundOver {
 			r.relayed.endRound(relay, r.elapsed)
 			r.elapsed = 0
 		}
-		if r.relayed.recent < r.direct.overall() || t.now < relay.pausedUntil || t.now >= r.until {
+		if r.relayed.recent < r.direct.overall() || v.now < relay.pausedUntil || v.now >= r.until {
 			r.direct.start(channel)
 			r.start(relay)
 		}
@@ -161,7 +161,7 @@ func (r *race) update(t *Table, channel, relay *path, backlog bool) {
 			r.direct.endRound(channel, r.elapsed)
 			r.elapsed = 0
 		}
-		r.consider(t, channel, relay)
+		r.consider(v, channel, relay)
 	}
 }
 
@@ -179,14 +179,14 @@ func (r *race) outOfReach(relay *path) bool {
 }
 
 // consider starts a race if one is worthwhile and the relay would not compete with the channel for one link.
-func (r *race) consider(t *Table, channel, relay *path) {
+func (r *race) consider(v *env, channel, relay *path) {
 	switch {
-	case t.now < r.until || r.outOfReach(relay):
+	case v.now < r.until || r.outOfReach(relay):
 		r.sharing = newSharingTest(r.pause > 0)
 	case r.sharing.remaining >= maxSharingPings || r.sharing.remaining == 0 && !relay.encrypted:
-		r.lose(t, channel)
+		r.lose(v, channel)
 	case r.sharing.remaining > 0:
-		r.sharing.probe(t, relay)
+		r.sharing.probe(v, relay)
 	case r.direct.rounds > 0:
 		r.direct.before = channel.flight.confirmed
 		r.start(relay)
@@ -200,7 +200,7 @@ func (r *race) start(relay *path) {
 }
 
 // judge ends a round. It also ends the race once the slower path has ramped up.
-func (r *race) judge(t *Table, channel, relay *path) {
+func (r *race) judge(v *env, channel, relay *path) {
 	r.direct.endRound(channel, r.elapsed)
 	r.relayed.endRound(relay, r.elapsed)
 	r.elapsed = 0
@@ -217,32 +217,32 @@ func (r *race) judge(t *Table, channel, relay *path) {
 	case ahead && (r.direct.settled() || over):
 		r.running = false
 		r.won = true
-		r.until = t.now + raceAgain
+		r.until = v.now + raceAgain
 		r.pause = 0
 	case !ahead && (r.relayed.settled() || over || r.outOfReach(relay)):
-		r.lose(t, channel)
+		r.lose(v, channel)
 	}
 }
 
-func (r *race) lose(t *Table, channel *path) {
+func (r *race) lose(v *env, channel *path) {
 	if r.pause == 0 && !r.running {
 		r.pause = probeAgain
 	} else {
 		r.pause = min(max(2*r.pause, raceAgain), maxPause)
 	}
-	r.until = t.now + r.pause
+	r.until = v.now + r.pause
 	r.watch(channel)
 }
 
 // wake returns when the round ends or a PING of the sharing test is due, or 0 for never.
-func (r *race) wake(t *Table, p *peer) uint64 {
+func (r *race) wake(v *env, p *peer) uint64 {
 	channel, relay := p.racePaths()
 	if !r.busy || relay == nil {
 		return 0
 	}
 	length := r.roundLength(channel, relay)
 	at := r.updated + length - min(r.elapsed, length)
-	if r.sharing.next > t.now {
+	if r.sharing.next > v.now {
 		at = min(at, r.sharing.next)
 	}
 	return at

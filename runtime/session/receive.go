@@ -61,34 +61,34 @@ func (in *receiveHalf) idle() bool {
 		in.buffer.count == 0 && !in.open.begun
 }
 
-func (in *receiveHalf) receiveWindow(t *Table) int { return t.numbers.Window + in.growth.extra }
+func (in *receiveHalf) receiveWindow(v *env) int { return v.numbers.Window + in.growth.extra }
 
 // receive processes the chunks of a frame in stream rinc, and returns their cost. number is the host's ID of the frame.
-func (in *receiveHalf) receive(t *Table, pt *path, h *frame.Header, number uint64) int {
+func (in *receiveHalf) receive(v *env, pt *path, h *frame.Header, number uint64) int {
 	in.ack.noteFlags(h)
 	offset := 0
 	for i := range h.Chunks {
-		in.bufferChunk(t, pt, h.First+uint64(i), &h.Chunks[i], number, offset)
+		in.bufferChunk(v, pt, h.First+uint64(i), &h.Chunks[i], number, offset)
 		offset += h.Chunks[i].Length
 	}
-	in.processInOrder(t)
-	in.ack.frameArrived(t, in.pending.len() > 0)
+	in.processInOrder(v)
+	in.ack.frameArrived(v, in.pending.len() > 0)
 	return offset + len(h.Chunks)*chunkCost
 }
 
 // follow switches the receive half to the stream that the hello names, and reports whether that was possible.
-func (in *receiveHalf) follow(t *Table, h *frame.Hello) bool {
+func (in *receiveHalf) follow(v *env, h *frame.Hello) bool {
 	position := in.handedOver()
 	for _, entry := range h.Continues {
 		if entry.Inc == in.rinc && h.Base <= position {
 			if max(position, in.handledEnd()) < entry.Fork {
 				in.forgetFrom(entry.Fork)
-				in.continueAfter(t, h.Src, position)
+				in.continueAfter(v, h.Src, position)
 				return true
 			}
 			// This side got more messages than the peer remembers sending. Counting them all as taken moves done past
 			// the fork, which shows the peer that its state is stale (rule S2).
-			in.takeAll(t)
+			in.takeAll(v)
 		}
 	}
 	root := h.Src
@@ -99,10 +99,10 @@ func (in *receiveHalf) follow(t *Table, h *frame.Hello) bool {
 		return false
 	}
 	if in.rinc != 0 || resetsOf(root) > 0 {
-		t.act(&Gap{Session: in.sessionID, Peer: in.peer.url})
+		v.act(&Gap{Session: in.sessionID, Peer: in.peer.url})
 	}
 	first := in.rinc == 0
-	in.continueAfter(t, h.Src, 0)
+	in.continueAfter(v, h.Src, 0)
 	in.pending = fifo[pendingReceipt]{}
 	in.pendingCost = 0
 	in.restoredPending = nil
@@ -125,11 +125,11 @@ func (in *receiveHalf) handedOver() uint64 {
 }
 
 // continueAfter drops all incomplete input, and continues with stream inc after chunk number seen.
-func (in *receiveHalf) continueAfter(t *Table, inc, seen uint64) {
+func (in *receiveHalf) continueAfter(v *env, inc, seen uint64) {
 	if in.open.begun {
-		t.act(&Drop{Session: in.sessionID, First: in.held(in.open.first), Last: in.held(in.open.last)})
+		v.act(&Drop{Session: in.sessionID, First: in.held(in.open.first), Last: in.held(in.open.last)})
 	}
-	in.dropBuffer(t)
+	in.dropBuffer(v)
 	in.open = partialMessage{}
 	in.rinc = inc
 	in.rseen = seen
@@ -139,12 +139,12 @@ func (in *receiveHalf) continueAfter(t *Table, inc, seen uint64) {
 // may still wait for their listener when the next stream starts at 1.
 func (in *receiveHalf) held(n uint64) uint64 { return in.epoch<<40 + n }
 
-func (in *receiveHalf) dropBuffer(t *Table) {
+func (in *receiveHalf) dropBuffer(v *env) {
 	for n := in.rseen + 1; in.buffer.count > 0; n++ {
 		if a, here := in.buffer.get(n); here {
 			in.buffer.remove(n)
 			if a.length > 0 {
-				t.act(&Drop{Session: in.sessionID, First: in.held(n), Last: in.held(n)})
+				v.act(&Drop{Session: in.sessionID, First: in.held(n), Last: in.held(n)})
 			}
 		}
 	}
@@ -153,26 +153,26 @@ func (in *receiveHalf) dropBuffer(t *Table) {
 
 // bufferChunk puts chunk n in the reorder buffer, if the windows allow it. Of two chunks with one number, the first
 // counts. number and offset locate the chunk's payload: they are the host's ID of the frame, and the position in it.
-func (in *receiveHalf) bufferChunk(t *Table, pt *path, n uint64, ch *frame.Chunk, number uint64, offset int) {
+func (in *receiveHalf) bufferChunk(v *env, pt *path, n uint64, ch *frame.Chunk, number uint64, offset int) {
 	if n <= in.rseen {
-		in.ack.dueAt(t.now) // a duplicate: the peer has not received the acknowledgement
+		in.ack.dueAt(v.now) // a duplicate: the peer has not received the acknowledgement
 		in.repeated++
 		return
 	}
 	if in.buffer.has(n) {
-		in.ack.dueAt(t.now)
+		in.ack.dueAt(v.now)
 		in.repeated++
 		return
 	}
 	cost := ch.Length + chunkCost
 	next := n == in.rseen+1
-	if n > in.rseen+t.numbers.reach() || !next && in.bufferCost+cost > in.receiveWindow(t) {
+	if n > in.rseen+v.numbers.reach() || !next && in.bufferCost+cost > in.receiveWindow(v) {
 		return
 	}
 	in.flows.trim(in.done())
-	limit := in.receiveWindow(t) + t.numbers.Largest
+	limit := in.receiveWindow(v) + v.numbers.Largest
 	if in.handshake.offer.selective {
-		limit += sharedLimits*t.numbers.Window + t.numbers.Largest
+		limit += sharedLimits*v.numbers.Window + v.numbers.Largest
 	}
 	if in.pendingCost+in.open.size+len(in.flows.undo)*chunkCost > limit {
 		return // the peer exceeds the window
@@ -180,18 +180,18 @@ func (in *receiveHalf) bufferChunk(t *Table, pt *path, n uint64, ch *frame.Chunk
 	in.buffer.put(in.rseen, n, ch, pt.relay == nil)
 	in.bufferCost += cost
 	if ch.Length > 0 {
-		a := t.pooled.hold.Lend()
+		a := v.pooled.hold.Lend()
 		if a == nil {
-			a = t.pooled.hold.Add(new(Hold))
+			a = v.pooled.hold.Add(new(Hold))
 		}
 		*a = Hold{in.sessionID, in.held(n), number, offset, ch.Length}
-		t.act(a)
+		v.act(a)
 	}
-	in.ack.chunkArrived(t, ch.Length)
+	in.ack.chunkArrived(v, ch.Length)
 }
 
 // processInOrder processes the buffered chunks that are next in sequence (rule F4).
-func (in *receiveHalf) processInOrder(t *Table) {
+func (in *receiveHalf) processInOrder(v *env) {
 	for {
 		n := in.rseen + 1
 		a, here := in.buffer.get(n)
@@ -207,13 +207,13 @@ func (in *receiveHalf) processInOrder(t *Table) {
 		in.rseen = n
 		switch {
 		case a.flags&frame.Def != 0:
-			in.flows.define(n, &ch, t.numbers.Flows)
+			in.flows.define(n, &ch, v.numbers.Flows)
 		case a.flags&frame.Refuse != 0:
-			in.out.refusedByPeer(t, &ch)
+			in.out.refusedByPeer(v, &ch)
 		case a.flags&frame.Taken != 0:
-			in.out.takenByPeer(t, n, &ch)
+			in.out.takenByPeer(v, n, &ch)
 		default:
-			in.reassemble(t, n, a)
+			in.reassemble(v, n, a)
 			if last := in.pending.len() - 1; last >= 0 && !in.open.begun && in.pending.list()[last].end != n {
 				in.reportBehind(last) // the chunk reached no listener, but counts against the sender's window
 			}
@@ -223,9 +223,9 @@ func (in *receiveHalf) processInOrder(t *Table) {
 }
 
 // reassemble adds a content chunk to the message being reassembled, or discards that message at a tombstone.
-func (in *receiveHalf) reassemble(t *Table, n uint64, a bufferedChunk) {
+func (in *receiveHalf) reassemble(v *env, n uint64, a bufferedChunk) {
 	if a.flags&(frame.Tomb|frame.Begin) != 0 {
-		in.dropOpen(t)
+		in.dropOpen(v)
 	}
 	switch {
 	case a.flags&frame.Tomb != 0:
@@ -234,32 +234,32 @@ func (in *receiveHalf) reassemble(t *Table, n uint64, a bufferedChunk) {
 		in.open = partialMessage{begun: true, first: n, flow: uint64(a.flow)}
 	case !in.open.begun:
 		if a.length > 0 {
-			t.act(&Drop{Session: in.sessionID, First: in.held(n), Last: in.held(n)})
+			v.act(&Drop{Session: in.sessionID, First: in.held(n), Last: in.held(n)})
 		}
 		return
 	}
-	in.noteArrival(t.now, a.flags&frame.Begin != 0)
+	in.noteArrival(v.now, a.flags&frame.Begin != 0)
 	in.open.last = n
 	in.open.size += a.length
-	in.open.tooBig = in.open.tooBig || in.open.size > t.numbers.Largest+Preface
+	in.open.tooBig = in.open.tooBig || in.open.size > v.numbers.Largest+Preface
 	if in.open.tooBig {
-		t.act(&Drop{Session: in.sessionID, First: in.held(in.open.first), Last: in.held(n)})
+		v.act(&Drop{Session: in.sessionID, First: in.held(in.open.first), Last: in.held(n)})
 		in.open.size = 0
 	}
 	if a.flags&frame.End != 0 {
-		in.handOver(t, a.direct)
+		in.handOver(v, a.direct)
 	}
 }
 
-func (in *receiveHalf) dropOpen(t *Table) {
+func (in *receiveHalf) dropOpen(v *env) {
 	if in.open.begun && !in.open.tooBig {
-		t.act(&Drop{Session: in.sessionID, First: in.held(in.open.first), Last: in.held(in.open.last)})
+		v.act(&Drop{Session: in.sessionID, First: in.held(in.open.first), Last: in.held(in.open.last)})
 	}
 	in.open = partialMessage{}
 }
 
 // handOver emits Arrived for the reassembled message, unless it must be refused or was handled before a restore.
-func (in *receiveHalf) handOver(t *Table, direct bool) {
+func (in *receiveHalf) handOver(v *env, direct bool) {
 	o := in.open
 	in.open = partialMessage{}
 	again := false
@@ -267,10 +267,10 @@ func (in *receiveHalf) handOver(t *Table, direct bool) {
 		entry, ok := in.recall(o.first, o.last)
 		if !ok || entry.state != handed {
 			if !o.tooBig {
-				t.act(&Drop{Session: in.sessionID, First: in.held(o.first), Last: in.held(o.last)})
+				v.act(&Drop{Session: in.sessionID, First: in.held(o.first), Last: in.held(o.last)})
 			}
 			if ok {
-				in.restorePending(t, entry)
+				in.restorePending(v, entry)
 			}
 			return
 		}
@@ -281,18 +281,18 @@ func (in *receiveHalf) handOver(t *Table, direct bool) {
 	f := in.flows.get(o.flow)
 	if code := in.refusalCode(f, o.tooBig); code != 0 {
 		if !o.tooBig {
-			t.act(&Drop{Session: in.sessionID, First: in.held(o.first), Last: in.held(o.last)})
+			v.act(&Drop{Session: in.sessionID, First: in.held(o.first), Last: in.held(o.last)})
 		}
 		in.refuse(o.last, code)
 		return
 	}
-	a := t.pooled.arrived.Lend()
+	a := v.pooled.arrived.Lend()
 	if a == nil {
-		a = t.pooled.arrived.Add(new(Arrived))
+		a = v.pooled.arrived.Add(new(Arrived))
 	}
 	*a = Arrived{
 		Receipt: Receipt{in.sessionID, in.epoch, o.last}, First: in.held(o.first), Last: in.held(o.last),
 		Peer: in.peer.url, From: f.from, To: f.to, Direct: direct,
 	}
-	t.act(a)
+	v.act(a)
 }

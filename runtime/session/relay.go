@@ -28,18 +28,21 @@ type relay struct {
 	namedChanges, inChanges snapshot.List
 }
 
-func (t *Table) relay(stub uint64) *relay {
-	r := t.findRelay(stub)
+// relayList holds a table's relays. They are few, and are never dropped.
+type relayList struct{ all []*relay }
+
+func (l *relayList) findOrAdd(stub uint64) *relay {
+	r := l.find(stub)
 	if r == nil {
 		r = &relay{stub: stub}
 		r.forgetHandles()
-		t.relays = append(t.relays, r)
+		l.all = append(l.all, r)
 	}
 	return r
 }
 
-func (t *Table) findRelay(stub uint64) *relay {
-	for _, r := range t.relays {
+func (l *relayList) find(stub uint64) *relay {
+	for _, r := range l.all {
 		if r.stub == stub {
 			return r
 		}
@@ -49,7 +52,7 @@ func (t *Table) findRelay(stub uint64) *relay {
 
 // RelayOpened reports that the stub has a new socket. All handles become undefined, and unseen chunks are sent again.
 func (t *Table) RelayOpened(stub uint64) {
-	r := t.relay(stub)
+	r := t.relays.findOrAdd(stub)
 	r.live = true
 	r.blocked = false
 	r.loggingIn = false
@@ -57,7 +60,7 @@ func (t *Table) RelayOpened(stub uint64) {
 	r.grant.rate = 0
 	oldOut := r.out
 	r.forgetHandles()
-	for _, p := range t.behind(stub) {
+	for _, p := range t.peers.behind(stub) {
 		pt := p.findRelay(stub)
 		// The node reports that a peer has left only on a socket that has defined a handle for that peer. A PING
 		// defines the handle again. The PING also finds out whether the peer left, or returned, while the old socket
@@ -75,13 +78,13 @@ func (t *Table) RelayOpened(stub uint64) {
 		pt.silentSince = 0
 		pt.flight.restart()
 		for _, s := range p.sessions {
-			s.tx.lostBy(t, pt)
-			if best := p.choose(t, s.key.Set)[0]; best != nil && best.relay != nil {
+			s.tx.lostBy(&t.env, pt)
+			if best := p.choose(&t.env, s.key.Set)[0]; best != nil && best.relay != nil {
 				s.suspectRestart() // without a socket, the node could not report that the peer left
 			}
 		}
 		p.pathReason = "node-back"
-		t.touch(p)
+		t.work.touch(p)
 	}
 	t.PostponeChecks(stub, 0)
 }
@@ -97,7 +100,7 @@ const (
 // may have restarted, so that the first runtime to return does not report all others as gone.
 func (t *Table) PostponeChecks(stub, wait uint64) {
 	count := 0
-	for _, p := range t.behind(stub) {
+	for _, p := range t.peers.behind(stub) {
 		if pt := p.findRelay(stub); pt.checkAt != 0 {
 			count++
 			delay := wait + checkGap*uint64(max(count-promptChecks, 0))
@@ -109,51 +112,39 @@ func (t *Table) PostponeChecks(stub, wait uint64) {
 // LoggingIn reports whether the stub's login awaits its answer. Meanwhile only sessions with little to send use the
 // relay. A transfer would fill a slow link ahead of the PINGs whose answers release all other messages.
 func (t *Table) LoggingIn(stub uint64, waiting bool) {
-	t.relay(stub).loggingIn = waiting
-	for _, p := range t.behind(stub) {
-		t.touch(p)
+	t.relays.findOrAdd(stub).loggingIn = waiting
+	for _, p := range t.peers.behind(stub) {
+		t.work.touch(p)
 	}
 }
 
 // RelayGone reports that the stub's socket has closed.
 func (t *Table) RelayGone(stub uint64) {
-	r := t.relay(stub)
+	r := t.relays.findOrAdd(stub)
 	r.live = false
-	for _, p := range t.behind(stub) {
+	for _, p := range t.peers.behind(stub) {
 		p.pathReason = "node-gone"
-		t.touch(p)
+		t.work.touch(p)
 	}
-}
-
-// behind returns the peers that have a path through the stub's relay, in the order of their creation, and marks them.
-func (t *Table) behind(stub uint64) []*peer {
-	var all []*peer
-	for _, p := range t.peers {
-		if p.findRelay(stub) != nil {
-			all = append(all, p)
-		}
-	}
-	sortByID(all)
-	return t.markAll(all)
 }
 
 // Blocked reports that the write buffer of a relay or a data channel is full, or that it has room again.
 func (t *Table) Blocked(stub uint64, blocked bool) {
-	if pt := t.channels[stub]; pt != nil {
+	if pt := t.channels.byStub[stub]; pt != nil {
 		pt.blocked = blocked
 		if blocked {
-			pt.stepLimit.blocked(t, t.numbers.Frame)
+			pt.stepLimit.blocked(&t.env, t.numbers.Frame)
 		}
-		t.schedule(pt.peer)
+		t.work.schedule(pt.peer)
 		return
 	}
-	r := t.findRelay(stub)
+	r := t.relays.find(stub)
 	if r == nil {
 		return
 	}
 	r.blocked = blocked
 	if blocked {
-		r.stepLimit.blocked(t, 2*t.numbers.SlowFrame)
+		r.stepLimit.blocked(&t.env, 2*t.numbers.SlowFrame)
 	}
 }
 
@@ -162,11 +153,11 @@ func (r *relay) resumable() bool { return r.waiting.len() > 0 && r.live && !r.bl
 
 // addressee returns the peer that an outgoing handle stands for, or nil.
 func (t *Table) addressee(stub, handle uint64) *peer {
-	r := t.findRelay(stub)
+	r := t.relays.find(stub)
 	if r == nil || handle >= uint64(len(r.named)) {
 		return nil
 	}
-	return t.peers[r.named[handle]]
+	return t.peers.byURL[r.named[handle]]
 }
 
 // Notice processes a NOTICE about the peer that an outgoing handle stands for. reason is one of the frame.Notice
@@ -180,11 +171,11 @@ func (t *Table) Notice(stub, handle, reason uint64) {
 	if p == nil {
 		return
 	}
-	t.touch(p)
+	t.work.touch(p)
 	switch reason {
 	case frame.NoticeNoSessions:
 		for _, s := range p.sessions {
-			s.abandon(t, Legacy)
+			s.abandon(&t.env, Legacy)
 		}
 	case frame.NoticeForbidden, frame.NoticeNotEncrypted:
 		outcome := PeerForbidden
@@ -192,11 +183,11 @@ func (t *Table) Notice(stub, handle, reason uint64) {
 			outcome = NotEncrypted
 		}
 		if pt := p.findRelay(stub); pt != nil {
-			pt.forbidden(t, outcome)
+			pt.forbidden(&t.env, outcome)
 		}
 	case frame.NoticeResend:
 		if pt := p.findRelay(stub); pt != nil {
-			pt.resend(t)
+			pt.resend(&t.env)
 		}
 	case frame.NoticeEncrypted:
 		if pt := p.findRelay(stub); pt != nil {
@@ -204,7 +195,7 @@ func (t *Table) Notice(stub, handle, reason uint64) {
 		}
 	case frame.NoticeQueued:
 		if pt := p.findRelay(stub); pt != nil {
-			pt.flight.queued(t)
+			pt.flight.queued(&t.env)
 		}
 	case frame.NoticeNoRuntime, frame.NoticeFull:
 		pt := p.findRelay(stub)
@@ -213,15 +204,15 @@ func (t *Table) Notice(stub, handle, reason uint64) {
 		}
 		pause := t.numbers.MinRTO
 		for _, s := range p.sessions {
-			pause = max(pause, s.tx.rtoLength(t))
+			pause = max(pause, s.tx.rtoLength(&t.env))
 			s.tx.rewind(pt)
-			s.out.probe.mayBeLost(t)
+			s.out.probe.mayBeLost(&t.env)
 		}
 		if reason == frame.NoticeNoRuntime {
-			pt.markAbsent(t)
+			pt.markAbsent(&t.env)
 			pt.flight.restart()
 		} else {
-			p.markPresent(t, "heard")
+			p.markPresent(&t.env, "heard")
 			// The node's queue is short, so it drains quickly if the peer is reading at all.
 			pause = min(t.numbers.FullPause<<min(pt.fullNotices, 16), pause)
 		}
@@ -233,7 +224,7 @@ func (t *Table) Notice(stub, handle, reason uint64) {
 		pt.pausedUntil = t.now + pause
 		if reason == frame.NoticeFull {
 			pt.fullNotices++
-			pt.flight.overflowed(t)
+			pt.flight.overflowed(&t.env)
 		}
 	}
 }

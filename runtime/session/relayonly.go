@@ -8,6 +8,6 @@ func (t *Table) SetRelayOnly(relayOnly bool) { t.relayOnly = relayOnly }
 
 // RelayOnly reports whether the peer's last hello said that its run has no data channels.
 func (t *Table) RelayOnly(url address.Address) bool {
-	p := t.find(url)
+	p := t.peers.find(url)
 	return p != nil && p.relayOnly
 }

@@ -141,7 +141,7 @@ func TestALateRelayIsNotHedged(t *testing.T) {
 	p.until(p.now + 60_000)
 	p.check(1100)
 	for i, side := range p.sides {
-		for _, s := range side.sessions.Values() {
+		for _, s := range side.sessions.byID.Values() {
 			if s.in.repeated > 0 {
 				t.Errorf("side %d got %d chunks twice", i, s.in.repeated)
 			}

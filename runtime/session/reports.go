@@ -2,6 +2,8 @@ package session
 
 import "github.com/hyroute/hyroute/runtime/frame"
 
+func (in *receiveHalf) setOverLimit(over bool) { in.overLimit = over }
+
 // refusalCode returns why a message in flow f must not be handed over, or 0.
 func (in *receiveHalf) refusalCode(f *inflow, tooBig bool) uint8 {
 	switch {
@@ -60,14 +62,14 @@ func (in *receiveHalf) numberRefusal(room, full int) bool {
 
 // releaseSeenRefusals advances done past the refused messages whose REFUSE chunk the peer has seen. Advancing earlier
 // would report them as delivered.
-func (in *receiveHalf) releaseSeenRefusals(t *Table) {
+func (in *receiveHalf) releaseSeenRefusals(v *env) {
 	list := in.pending.list()
 	for i := range list {
 		if o := &list[i]; o.state == refusing && o.refusalAt != 0 && o.refusalAt <= in.out.seen {
 			o.state = taken
 		}
 	}
-	in.settlePending(t, len(list))
+	in.settlePending(v, len(list))
 }
 
 // reportBehind schedules a TAKEN for the numbers between pending entry i and the next one. While a listener is busy
@@ -80,8 +82,8 @@ func (in *receiveHalf) reportBehind(i int) {
 
 // reportsDue reports whether a TAKEN chunk is due and may be numbered. TAKEN chunks have a higher limit than the
 // window, so that content cannot block them.
-func (in *receiveHalf) reportsDue(t *Table) bool {
-	return in.takenDue && in.handshake.offer.selective && in.out.unseenCost <= 2*t.numbers.Window+t.numbers.PeerWindow
+func (in *receiveHalf) reportsDue(v *env) bool {
+	return in.takenDue && in.handshake.offer.selective && in.out.unseenCost <= 2*v.numbers.Window+v.numbers.PeerWindow
 }
 
 // numberReport numbers the next TAKEN chunk, if there is one and it fits in room.

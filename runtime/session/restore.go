@@ -10,32 +10,31 @@ const recentWindow = 10 * 60_000
 func (t *Table) Restored(wall uint64, renamed func(stub uint64) uint64) {
 	t.wall = wall - t.now
 	t.skipRunIDs()
-	t.wakeAsked = 0
-	t.parked = nil
-	t.dirty = nil
-	t.channels = map[uint64]*path{}
-	for _, r := range t.relays {
+	t.flusher.forgetWake()
+	t.work.reset()
+	t.channels.reset()
+	for _, r := range t.relays.all {
 		*r = relay{stub: renamed(r.stub)}
 		r.forgetHandles()
 	}
-	for _, p := range t.inOrder() {
+	for _, p := range t.peers.inOrder() {
 		for _, s := range p.sessions {
-			s.restored(t)
+			s.restored(&t.env)
 		}
 		p.restored() // after the sessions have left the schedulers, which this clears
 		p.dirty = false
 		p.parked = false
-		t.touch(p)
+		t.work.touch(p)
 	}
 }
 
 // skipRunIDs keeps two runs that start from one saved state from using the same incarnation. If the clock is not past
 // the state's highest run ID, as when it went back, only a random jump can tell those runs apart.
-func (t *Table) skipRunIDs() {
-	ticks := t.runID >> resetBits
-	if (t.wall+t.now)>>tickBits <= ticks {
-		jump := t.random.Uint64()
-		t.runID = ((ticks+1+jump>>resetBits&resetMask)<<resetBits | jump&resetMask) & runIDMask
+func (v *env) skipRunIDs() {
+	ticks := v.runID >> resetBits
+	if (v.wall+v.now)>>tickBits <= ticks {
+		jump := v.random.Uint64()
+		v.runID = ((ticks+1+jump>>resetBits&resetMask)<<resetBits | jump&resetMask) & runIDMask
 	}
 }
 
@@ -55,20 +54,20 @@ func (p *peer) restored() {
 	p.pathReason = "restored"
 }
 
-func (s *Session) restored(t *Table) {
+func (s *Session) restored(v *env) {
 	s.in.restored()
-	s.restoreSending(t)
-	s.handshake.announceRestore(!s.settled() || t.now < s.lastUse+recentWindow)
+	s.restoreSending(v)
+	s.handshake.announceRestore(!s.settled() || v.now < s.lastUse+recentWindow)
 }
 
 // restoreSending gives the send half a new incarnation that continues the old one's chunk numbers. The flows stay
 // defined, because a new DEF would tell the peer that all messages sent before a refusal have arrived (see inflow).
-func (s *Session) restoreSending(t *Table) {
-	s.out.restored(t)
+func (s *Session) restoreSending(v *env) {
+	s.out.restored(v)
 	s.tx.restored()
-	continued := s.handshake.continueStream(t, s.out.base, s.out.next)
+	continued := s.handshake.continueStream(v, s.out.base, s.out.next)
 	if !continued {
-		s.reset(t, 0, "own-state-stale")
+		s.reset(v, 0, "own-state-stale")
 	}
 }
 

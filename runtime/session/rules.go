@@ -3,16 +3,16 @@ package session
 import "github.com/hyroute/hyroute/runtime/frame"
 
 // receive processes a frame by the rules of session.md 3.3, in their order. The labels R1 to F4 name those rules.
-func (s *Session) receive(t *Table, pt *path, h *frame.Header, number uint64, size int) {
+func (s *Session) receive(v *env, pt *path, h *frame.Header, number uint64, size int) {
 	hs := &s.handshake
 	if hs.superseded {
 		return
 	}
-	s.peer.markPresent(t, "heard")
+	s.peer.markPresent(v, "heard")
 	if pt.relay != nil {
 		s.peer.leftNode = false
 	}
-	s.lastUse = t.now
+	s.lastUse = v.now
 	src := hs.pinc
 	dst := hs.inc
 	have := hs.inc
@@ -25,7 +25,7 @@ func (s *Session) receive(t *Table, pt *path, h *frame.Header, number uint64, si
 	case h.Long && src < hs.pinc: // R1
 		hs.scheduleHello()
 		if dst > hs.inc {
-			s.reset(t, dst, "name-taken")
+			s.reset(v, dst, "name-taken")
 		}
 		return
 	case !h.Long && (hs.pinc == 0 || h.Tag != hs.tag().in): // R2
@@ -48,24 +48,24 @@ func (s *Session) receive(t *Table, pt *path, h *frame.Header, number uint64, si
 		}
 	}
 	if h.Long {
-		hs.noteOffer(t, &h.Hello)
+		hs.noteOffer(v, &h.Hello)
 		s.peer.relayOnly = h.Hello.Features&frame.FeatureRelayOnly != 0
 		s.out.limits.windowChanged()
 	}
-	s.applyReport(t, h, dst, have, moved, isNew, bound)
+	s.applyReport(v, h, dst, have, moved, isNew, bound)
 	if upgraded {
 		hs.scheduleHello() // the peer's saved state does not record the features of this side
 	}
 	if h.Pong != 0 {
-		p, known := pt.receivePong(t, h.Pong)
+		p, known := pt.receivePong(v, h.Pong)
 		if known && pt.relay != nil {
-			s.tx.finishLossCheck(t, pt, p)
+			s.tx.finishLossCheck(v, pt, p)
 		}
 	}
 	if len(h.Chunks) > 0 {
-		pt.flight.Heard(&t.congestion, t.now)
+		pt.flight.Heard(&v.congestion, v.now)
 	}
-	s.receiveChunks(t, pt, h, src, dst, number)
+	s.receiveChunks(v, pt, h, src, dst, number)
 	if h.Long && (dst != hs.inc || have != hs.inc) && s.long() {
 		hs.scheduleFrame() // the peer does not know this runtime or its current stream
 	}
@@ -73,15 +73,15 @@ func (s *Session) receive(t *Table, pt *path, h *frame.Header, number uint64, si
 		pad := 0
 		// A large PING gets a large answer, unless a large PING of this side is in flight. A channel keeps order, so a
 		// small answer behind that PING proves as much as a large one.
-		if len(h.Chunks) == 0 && size > t.numbers.Probe/2 && !pt.largeInFlight() {
-			pad = t.numbers.Probe
+		if len(h.Chunks) == 0 && size > v.numbers.Probe/2 && !pt.largeInFlight() {
+			pad = v.numbers.Probe
 		}
 		answer := bareFrame{pong: h.Ping, pad: pad}
 		// A peer that has replaced its socket sends a PING. Asking back finds the loss even without the node's notice.
-		if h.Pong == 0 && pt.mayHaveLostNotice(t) {
-			answer.ping = pt.newPing(t, false)
+		if h.Pong == 0 && pt.mayHaveLostNotice(v) {
+			answer.ping = pt.newPing(v, false)
 		}
-		s.transmitBare(t, pt, answer)
+		s.transmitBare(v, pt, answer)
 	}
 }
 
@@ -89,33 +89,33 @@ func (s *Session) receive(t *Table, pt *path, h *frame.Header, number uint64, si
 // that the peer knows, and have is the one whose stream the peer follows. moved means that the peer's incarnation has
 // changed, and isNew that its run has changed too. bound means that the peer's previous run may have received part of
 // this stream.
-func (s *Session) applyReport(t *Table, h *frame.Header, dst, have uint64, moved, isNew, bound bool) {
+func (s *Session) applyReport(v *env, h *frame.Header, dst, have uint64, moved, isNew, bound bool) {
 	hs := &s.handshake
 	fork, mine := hs.forkOf(have, s.out.next)
 	switch top := max(dst, have); {
 	case top > hs.inc: // S1
-		s.reset(t, top, "name-taken")
+		s.reset(v, top, "name-taken")
 	case mine && h.Done >= fork: // S2
-		s.reset(t, 0, "own-state-stale")
+		s.reset(v, 0, "own-state-stale")
 	case mine && h.Done < s.out.base: // S3
 		if isNew {
-			s.reset(t, 0, "peer-lost-state")
+			s.reset(v, 0, "peer-lost-state")
 		}
 	case mine && isNew && s.out.forgotten(h, s.in.rinc): // S3, for selective acknowledgements
-		s.reset(t, 0, "peer-lost-state")
+		s.reset(v, 0, "peer-lost-state")
 	case mine: // S4
 		// A peer whose first answer confirms chunks takes the rest of that flight too, so it needs no second copy.
 		accepts := s.in.rinc == 0 && have == hs.inc && h.Seen > s.out.base
 		if s.out.base < h.Done {
 			s.tx.stopInquiry()
-			s.out.release(t, h.Done)
+			s.out.release(v, h.Done)
 		}
 		seen := h.Seen
 		if have != hs.inc {
 			seen = s.out.base // the peer goes back to done when it follows the new incarnation
 		}
 		if moved && !accepts {
-			s.moveSeen(t, seen)
+			s.moveSeen(v, seen)
 			for i := range s.tx.cursors {
 				s.tx.rewind(s.tx.cursors[i].path)
 				if s.in.rinc != 0 {
@@ -123,45 +123,45 @@ func (s *Session) applyReport(t *Table, h *frame.Header, dst, have uint64, moved
 				}
 			}
 		} else if max(seen, s.out.base) > s.out.seen {
-			s.moveSeen(t, seen)
+			s.moveSeen(v, seen)
 		}
 		if have == hs.inc {
 			hs.confirm()
 			s.out.confirmQueue()
 		}
 	case len(hs.continues) > 0 && have > hs.continues[0].Inc: // S5
-		s.reset(t, 0, "own-state-stale")
+		s.reset(v, 0, "own-state-stale")
 	case isNew && bound: // S6
 		if have == 0 && dst == hs.inc {
 			// This run of the peer has received nothing from any copy of the saved state, so the restored messages in
 			// the queue cannot reach it twice.
 			s.out.confirmQueue()
 		}
-		s.reset(t, 0, "peer-lost-state")
+		s.reset(v, 0, "peer-lost-state")
 	}
 }
 
 // moveSeen sets how far the peer has received the send stream.
-func (s *Session) moveSeen(t *Table, n uint64) {
-	advanced := s.out.moveSeen(t, n)
+func (s *Session) moveSeen(v *env, n uint64) {
+	advanced := s.out.moveSeen(v, n)
 	if !advanced {
 		return
 	}
-	s.tx.seenAdvanced(t)
+	s.tx.seenAdvanced(v)
 	if s.in.pending.len() > 0 {
-		s.in.releaseSeenRefusals(t)
+		s.in.releaseSeenRefusals(v)
 	}
 }
 
 // receiveChunks processes the chunks that a frame carries of the peer's stream (rules F1 to F4).
-func (s *Session) receiveChunks(t *Table, pt *path, h *frame.Header, src, dst, number uint64) {
+func (s *Session) receiveChunks(v *env, pt *path, h *frame.Header, src, dst, number uint64) {
 	if dst != 0 && dst != s.handshake.inc { // F1
 		return
 	}
 	if src != s.in.rinc { // F2
 		followed := false
 		if h.Long {
-			followed = s.in.follow(t, &h.Hello)
+			followed = s.in.follow(v, &h.Hello)
 		}
 		if !followed {
 			s.handshake.scheduleFrame()
@@ -171,10 +171,10 @@ func (s *Session) receiveChunks(t *Table, pt *path, h *frame.Header, src, dst, n
 	if len(h.Chunks) == 0 {
 		return
 	}
-	s.peer.chunkMoved(t, h)
-	s.tx.arrivedBy(t, pt, h.First+uint64(len(h.Chunks))-1)
-	cost := s.in.receive(t, pt, h, number)
-	s.growReceiveWindow(t, cost)
+	s.peer.chunkMoved(v, h)
+	s.tx.arrivedBy(v, pt, h.First+uint64(len(h.Chunks))-1)
+	cost := s.in.receive(v, pt, h, number)
+	s.growReceiveWindow(v, cost)
 }
 
 func listsInc(list []frame.Continue, inc uint64) bool {
@@ -187,49 +187,49 @@ func listsInc(list []frame.Continue, inc uint64) bool {
 }
 
 // reset starts a new send stream, with an incarnation greater than above.
-func (s *Session) reset(t *Table, above uint64, why string) {
-	doubt := s.out.requeue(t, why == "peer-lost-state")
-	s.startOver(t, above)
-	t.act(&StreamReset{Session: s.id, Peer: s.peer.url, Doubt: doubt, Reason: why})
+func (s *Session) reset(v *env, above uint64, why string) {
+	doubt := s.out.requeue(v, why == "peer-lost-state")
+	s.startOver(v, above)
+	v.act(&StreamReset{Session: s.id, Peer: s.peer.url, Doubt: doubt, Reason: why})
 	if why != "name-taken" {
 		return
 	}
-	duplicate := s.handshake.nameTaken(t.now)
+	duplicate := s.handshake.nameTaken(v.now)
 	if duplicate {
-		s.supersede(t)
+		s.supersede(v)
 	}
 }
 
 // startOver clears the send half and gives it a new incarnation. Pending refusals are queued again in the new stream.
-func (s *Session) startOver(t *Table, above uint64) {
-	s.out.startOver(t)
+func (s *Session) startOver(v *env, above uint64) {
+	s.out.startOver(v)
 	s.tx.startOver()
-	s.handshake.startOver(t, above)
+	s.handshake.startOver(v, above)
 	s.in.reportAgain()
 }
 
 // abandon settles all posted messages with outcome o, drops them, and starts a new stream.
-func (s *Session) abandon(t *Table, o Outcome) {
-	s.out.abandon(t, o)
-	s.startOver(t, 0)
-	t.touch(s.peer)
+func (s *Session) abandon(v *env, o Outcome) {
+	s.out.abandon(v, o)
+	s.startOver(v, 0)
+	v.work.touch(s.peer)
 }
 
 // supersede ends the session because a duplicate instance of this runtime exists.
-func (s *Session) supersede(t *Table) {
-	s.abandon(t, Superseded)
-	s.in.dropOpen(t)
-	s.in.dropBuffer(t)
+func (s *Session) supersede(v *env) {
+	s.abandon(v, Superseded)
+	s.in.dropOpen(v)
+	s.in.dropBuffer(v)
 	s.handshake.supersede()
 }
 
 // Supersede ends the sessions with all peers in the domains for which at returns true. Call it when a duplicate
 // instance has replaced this runtime at the nodes of those domains.
 func (t *Table) Supersede(at func(domain string) bool) {
-	for _, p := range t.inOrder() {
+	for _, p := range t.peers.inOrder() {
 		if at(p.url.Domain()) {
 			for _, s := range p.sessions {
-				s.supersede(t)
+				s.supersede(&t.env)
 			}
 		}
 	}

@@ -82,44 +82,44 @@ func (out *sendHalf) isQuiet() bool {
 }
 
 // enqueue queues m as a message of session s and returns "", or returns the reason for rejecting it.
-func (out *sendHalf) enqueue(t *Table, s *Session, m *Message) (reason string) {
-	n := &t.numbers
+func (out *sendHalf) enqueue(v *env, s *Session, m *Message) (reason string) {
+	n := &v.numbers
 	r := out.limits.receiverOf(m)
 	switch {
 	case out.handshake.superseded:
 		return "superseded"
-	case m.Size > min(t.numbers.Largest, out.handshake.offer.largest)+Preface:
+	case m.Size > min(v.numbers.Largest, out.handshake.offer.largest)+Preface:
 		return "too-big"
 	case !r.admits(n, m.Size), out.queue.len() >= sharedLimits*n.QueueLength,
 		out.queueBytes+m.Size > sharedLimits*n.QueueBytes+2*n.Largest:
 		return "too-many"
 	}
-	q := t.spare.Take()
+	q := v.spare.Take()
 	if q == nil {
 		q = new(message)
 	}
-	*q = message{Message: *m, id: t.id(), session: s, receiver: r, at: m.Deadline}
+	*q = message{Message: *m, id: v.id(), session: s, receiver: r, at: m.Deadline}
 	out.queue.add(q)
 	out.queueBytes += m.Size
 	out.limits.queued(n, q)
-	t.deadlines.Add(q.at, q.id, q)
+	v.deadlines.add(q)
 	return ""
 }
 
-func (out *sendHalf) unqueue(t *Table, m *message) {
+func (out *sendHalf) unqueue(v *env, m *message) {
 	for i, q := range out.queue.list() {
 		if q == m {
-			out.dequeue(t, i)
+			out.dequeue(v, i)
 			return
 		}
 	}
 }
 
-func (out *sendHalf) dequeue(t *Table, i int) {
+func (out *sendHalf) dequeue(v *env, i int) {
 	m := out.queue.list()[i]
 	out.queue.remove(i)
 	out.queueBytes -= m.Size
-	out.limits.unqueued(&t.numbers, m, i)
+	out.limits.unqueued(&v.numbers, m, i)
 	if i < out.restoredQueued {
 		out.restoredQueued--
 	}
@@ -131,12 +131,12 @@ func (out *sendHalf) dequeue(t *Table, i int) {
 // requeue prepares a reset, and returns how many messages it has rejected as possibly delivered. These are the ones
 // that may have reached the peer, and the queued messages of a restored state that the peer has not confirmed. All
 // other messages are queued for the new stream.
-func (out *sendHalf) requeue(t *Table, peerLostState bool) (doubt uint64) {
+func (out *sendHalf) requeue(v *env, peerLostState bool) (doubt uint64) {
 	unsure := func(m *message) {
 		if !m.settled {
 			doubt++
 		}
-		m.leave(t, Reset, true)
+		m.leave(v, Reset, true)
 	}
 	var again []*message // certainly not delivered
 	for _, m := range out.outstanding.list() {
@@ -174,7 +174,7 @@ func (out *sendHalf) requeue(t *Table, peerLostState bool) (doubt uint64) {
 }
 
 // startOver begins a stream at chunk 1. Only the queue may still hold messages.
-func (out *sendHalf) startOver(t *Table) {
+func (out *sendHalf) startOver(v *env) {
 	out.chunks = chunkLog{}
 	out.flows.reset()
 	out.base = 0
@@ -185,22 +185,22 @@ func (out *sendHalf) startOver(t *Table) {
 	out.unseenCost = 0
 	out.undoneCost = 0
 	out.probe = restartProbe{}
-	out.limits.recount(&t.numbers, nil, nil, out.queue.list())
+	out.limits.recount(&v.numbers, nil, nil, out.queue.list())
 }
 
 // restored moves seen back to base, because the peer goes back to done when it follows a new incarnation.
-func (out *sendHalf) restored(t *Table) {
+func (out *sendHalf) restored(v *env) {
 	out.probe.assumeSent(out.next - 1)
 	out.restoredQueued = out.queue.len()
-	out.moveSeen(t, out.base)
+	out.moveSeen(v, out.base)
 }
 
 // confirmQueue records that no other copy of the saved state has delivered the restored messages in the queue.
 func (out *sendHalf) confirmQueue() { out.restoredQueued = 0 }
 
 // shrink frees the memory of a send half that is not awaited.
-func (out *sendHalf) shrink(t *Table) {
-	out.dropExpired(t)
+func (out *sendHalf) shrink(v *env) {
+	out.dropExpired(v)
 	out.queue = fifo[*message]{}
 	out.limits = flowControl{}
 }

@@ -19,7 +19,7 @@ type Costs struct {
 	Prepaid func(lane string) bool
 }
 
-// serverState is the part of a Table that only a server uses. Snapshots omit it.
+// serverState says whether a table is that of a server, and counts its sessions if so. Snapshots omit it.
 type serverState struct {
 	enabled bool
 	costs   Costs
@@ -27,8 +27,15 @@ type serverState struct {
 	liveSessions int // with peers that are not gone, except prepaid ones
 	goneSessions int
 	gonePeers    int
-	departures   fifo[departure]
-	excess       int // see Table.Shed
+}
+
+// departureQueue holds a server's departed peers until it forgets them. Snapshots omit it.
+type departureQueue struct {
+	*env
+	sessions *sessionIndex
+
+	queue  fifo[departure]
+	excess int // see Table.Shed
 }
 
 // A departure says since when a peer may be forgotten. It is stale unless at is still the peer's departedAt.
@@ -42,7 +49,7 @@ type departure struct {
 func (t *Table) Serve(home uint64) {
 	t.server.enabled = true
 	t.numbers.PeerSessions = serverPeerSessions
-	t.relay(home).inProcess = true
+	t.relays.findOrAdd(home).inProcess = true
 }
 
 // SetCosts must be called before a server's first step, if at all.
@@ -52,12 +59,10 @@ func (t *Table) SetCosts(c Costs) { t.server.costs = c }
 func (t *Table) LiveSessions() int { return t.server.liveSessions }
 
 // DepartedBytes estimates the memory that a server holds for peers that are gone.
-func (t *Table) DepartedBytes() int {
-	return t.server.goneSessions*t.server.costs.Session + t.server.gonePeers*t.server.costs.Departed
-}
+func (t *Table) DepartedBytes() int { return t.server.departedBytes() }
 
 // Shed asks the next Flush to lower DepartedBytes by this much. The peers that left first are forgotten.
-func (t *Table) Shed(bytes int) { t.server.excess = bytes }
+func (t *Table) Shed(bytes int) { t.departures.shed(bytes) }
 
 // count removes a peer from the totals (sign -1) before it changes, and adds it again (sign 1) afterwards.
 func (x *serverState) count(p *peer, sign int) {
@@ -76,77 +81,82 @@ func (x *serverState) count(p *peer, sign int) {
 	}
 }
 
-// wake returns the time of the next review, or 0 if none is needed.
-func (x *serverState) wake(now uint64) uint64 {
-	if x.departures.len() == 0 {
-		return 0
-	}
-	return now - now%serverReview + serverReview
+func (x *serverState) departedBytes() int {
+	return x.goneSessions*x.costs.Session + x.gonePeers*x.costs.Departed
 }
 
-// noteDeparture starts the retention of a peer that is gone, once nothing waits for that peer.
-func (p *peer) noteDeparture(t *Table) {
+func (q *departureQueue) shed(bytes int) { q.excess = bytes }
+
+// wake returns the time of the next review, or 0 if none is needed.
+func (q *departureQueue) wake() uint64 {
+	if q.queue.len() == 0 {
+		return 0
+	}
+	return q.now - q.now%serverReview + serverReview
+}
+
+// note starts the retention of a peer that is gone, once nothing waits for that peer.
+func (q *departureQueue) note(p *peer) {
 	if !p.gone || p.awaited() {
 		p.departedAt = 0
 	} else if p.departedAt == 0 {
-		p.departedAt = max(t.now, 1)
-		t.server.departures.add(departure{p, p.departedAt})
+		p.departedAt = max(q.now, 1)
+		q.queue.add(departure{p, p.departedAt})
 	}
 }
 
 // forgetDeparted drops the departed peers whose retention is over, or for which there is no room.
-func (t *Table) forgetDeparted() {
-	x := &t.server
-	mostBytes := t.DepartedBytes() - x.excess
-	x.excess = 0
-	for x.departures.len() > 0 {
+func (q *departureQueue) forgetDeparted() {
+	mostBytes := q.server.departedBytes() - q.excess
+	q.excess = 0
+	for q.queue.len() > 0 {
 		keep := uint64(serverRetention)
-		if t.DepartedBytes() > mostBytes || x.goneSessions > t.numbers.Dormant {
+		if q.server.departedBytes() > mostBytes || q.server.goneSessions > q.numbers.Dormant {
 			keep = serverReview
 		}
-		oldest := x.departures.list()[0]
+		oldest := q.queue.list()[0]
 		if oldest.at == oldest.peer.departedAt {
-			if t.now < oldest.at+keep {
+			if q.now < oldest.at+keep {
 				return
 			}
-			t.forget(oldest.peer.sessions)
+			q.sessions.forget(oldest.peer.sessions)
 		}
-		x.departures.drop(1)
+		q.queue.drop(1)
 	}
 }
 
 // limitWaiting ends the sliding deadlines of a server's messages to a peer that stays away. Most clients that leave
 // never return, and each would otherwise be probed until its last deadline.
-func (p *peer) limitWaiting(t *Table) {
+func (p *peer) limitWaiting(v *env) {
 	if !p.gone || !p.awaited() {
 		p.giveUpAt = 0
 		return
 	}
 	if p.giveUpAt == 0 {
-		p.giveUpAt = t.now + serverPatience
+		p.giveUpAt = v.now + serverPatience
 	}
-	if t.now < p.giveUpAt {
+	if v.now < p.giveUpAt {
 		return
 	}
 	p.giveUpAt = 0
 	for _, s := range p.sessions {
 		for _, m := range s.out.outstanding.list() {
-			m.stopSliding(t)
+			m.stopSliding(v)
 		}
 		if s.out.part != nil {
-			s.out.part.stopSliding(t)
+			s.out.part.stopSliding(v)
 		}
 		for _, m := range s.out.queue.list() {
-			m.stopSliding(t)
+			m.stopSliding(v)
 		}
 	}
 }
 
 // stopSliding makes a sliding deadline due now.
-func (m *message) stopSliding(t *Table) {
+func (m *message) stopSliding(v *env) {
 	if m.Sliding != 0 && !m.settled {
 		m.Sliding = 0
-		m.at = t.now
-		t.deadlines.Add(m.at, m.id, m)
+		m.at = v.now
+		v.deadlines.add(m)
 	}
 }

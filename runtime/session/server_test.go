@@ -46,7 +46,7 @@ func (t *Table) runFor(ms uint64) {
 func TestServerForgetsOnlyPeersThatLeft(t *testing.T) {
 	table := newServer(t)
 	draw := rand.New(rand.NewPCG(1, 1))
-	home := table.relay(serverStub)
+	home := table.relays.findOrAdd(serverStub)
 	handles := map[address.Address]uint64{}
 	live := 0
 	const peers = 400
@@ -67,25 +67,25 @@ func TestServerForgetsOnlyPeersThatLeft(t *testing.T) {
 			table.Notice(serverStub, home.out[url], frame.NoticeNoRuntime)
 		}
 		table.runFor(serverPatience / 10)
-		if table.LiveSessions() != live || table.sessions.Len() > live+2*keptAfterExit { // some still await messages
-			t.Fatalf("%d sessions, %d of them live; want %d live", table.sessions.Len(), table.LiveSessions(), live)
+		if table.LiveSessions() != live || table.sessions.byID.Len() > live+2*keptAfterExit { // some still await messages
+			t.Fatalf("%d sessions, %d of them live; want %d live", table.sessions.byID.Len(), table.LiveSessions(), live)
 		}
 	}
 	for url, handle := range handles {
-		if home.out[url] != handle || !table.peers[url].awaited() {
+		if home.out[url] != handle || !table.peers.byURL[url].awaited() {
 			t.Errorf("%s lost its handle or its messages", url)
 		}
 	}
 	if len(home.named) > peers/2 {
-		t.Errorf("%d handles for %d peers", len(home.named), len(table.peers))
+		t.Errorf("%d handles for %d peers", len(home.named), len(table.peers.byURL))
 	}
 }
 
 func TestServerLimitsTheSessionsOfOnePeer(t *testing.T) {
 	table := newServer(t)
-	table.peer(numberedRuntime(t, 1), serverStub).session(table, Key{Set: Relay})
+	table.admission.session(table.peer(numberedRuntime(t, 1), serverStub), Key{Set: Relay})
 	for lane := range 3 * serverPeerSessions {
-		table.peer(numberedRuntime(t, 2), serverStub).session(table, Key{Relay, fmt.Sprint(lane)})
+		table.admission.session(table.peer(numberedRuntime(t, 2), serverStub), Key{Relay, fmt.Sprint(lane)})
 	}
 	if got := table.LiveSessions(); got != 1+serverPeerSessions {
 		t.Errorf("%d sessions", got)
@@ -95,10 +95,10 @@ func TestServerLimitsTheSessionsOfOnePeer(t *testing.T) {
 func TestServerPrunesDeadlinesBehindAStuckMessage(t *testing.T) {
 	table := newServer(t)
 	for id := range uint64(100_000) {
-		table.deadlines.Add(1000+id, id, &message{id: id, settled: id > 0})
+		table.deadlines.items.Add(1000+id, id, &message{id: id, settled: id > 0})
 	}
 	table.Flush()
-	if got := table.deadlines.Len(); got != 1 {
+	if got := table.deadlines.items.Len(); got != 1 {
 		t.Errorf("%d deadlines", got)
 	}
 }

@@ -15,11 +15,11 @@ type Session struct {
 	tx        transmitter
 }
 
-func newSession(t *Table, p *peer, key Key) *Session {
-	s := &Session{id: t.id(), peer: p, key: key, lastUse: t.now}
+func newSession(v *env, p *peer, key Key) *Session {
+	s := &Session{id: v.id(), peer: p, key: key, lastUse: v.now}
 	s.connectParts()
-	s.handshake.start(t)
-	s.out.startOver(t)
+	s.handshake.start(v)
+	s.out.startOver(v)
 	s.suspectRestart()
 	return s
 }
@@ -32,17 +32,17 @@ func (s *Session) connectParts() {
 }
 
 // post queues m and returns "", or returns the reason for rejecting it.
-func (s *Session) post(t *Table, m *Message) (reason string) {
+func (s *Session) post(v *env, m *Message) (reason string) {
 	direct := m.Direct || s.tx.bulk.barred && !s.idle()
-	reason = s.out.enqueue(t, s, m)
+	reason = s.out.enqueue(v, s, m)
 	if reason != "" {
 		return reason
 	}
 	s.tx.bulk.bar(direct)
-	if t.now >= s.lastUse+probeAfterIdle || s.out.peerFull { // the peer may have dropped the session
+	if v.now >= s.lastUse+probeAfterIdle || s.out.peerFull { // the peer may have dropped the session
 		s.suspectRestart()
 	}
-	s.lastUse = t.now
+	s.lastUse = v.now
 	return ""
 }
 
@@ -72,7 +72,7 @@ func (s *Session) long() bool {
 }
 
 // wake returns the time of the session's next timer, or 0 if it has none or no path is open.
-func (s *Session) wake(t *Table) uint64 {
+func (s *Session) wake(v *env) uint64 {
 	at := uint64(0)
 	canSend := false
 	for _, pt := range s.tx.use {
@@ -82,17 +82,17 @@ func (s *Session) wake(t *Table) uint64 {
 		return 0
 	}
 	if s.in.ack.at != 0 {
-		at = max(s.in.ack.at, t.now)
+		at = max(s.in.ack.at, v.now)
 	}
-	at = earlier(at, s.tx.wake(t))
+	at = earlier(at, s.tx.wake(v))
 	if s.probing() {
-		at = earlier(at, max(s.out.probe.at, t.now))
+		at = earlier(at, max(s.out.probe.at, v.now))
 	}
-	if s.out.limits.overtakeAt > t.now {
+	if s.out.limits.overtakeAt > v.now {
 		at = earlier(at, s.out.limits.overtakeAt)
 	}
 	if s.handshake.helloDue {
-		at = earlier(at, max(t.now, s.handshake.helloAt+t.numbers.LongAnswer))
+		at = earlier(at, max(v.now, s.handshake.helloAt+v.numbers.LongAnswer))
 	}
 	return at
 }

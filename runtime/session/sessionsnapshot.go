@@ -6,7 +6,7 @@ import (
 )
 
 // snapshotSession writes or reads a session. The stored order of the fields does not follow the parts.
-func (t *Table) snapshotSession(c *snapshot.Codec, s *Session) {
+func (x *sessionIndex) snapshotSession(c *snapshot.Codec, s *Session) {
 	hs := &s.handshake
 	out := &s.out
 	in := &s.in
@@ -19,9 +19,9 @@ func (t *Table) snapshotSession(c *snapshot.Codec, s *Session) {
 	if c.Reading() {
 		s.connectParts()
 	}
-	lastUse := s.lastUse - t.discounted // so that a gap does not change the part of every peer
+	lastUse := s.lastUse - x.discounted // so that a gap does not change the part of every peer
 	c.Uint64(&lastUse)
-	s.lastUse = lastUse + t.discounted
+	s.lastUse = lastUse + x.discounted
 	skipTurnCount(c)
 	for _, v := range []*uint64{
 		&hs.inc, &hs.helloAt, &out.base, &out.next, &out.seen, &tx.rto, &tx.rtoAt, &hs.pinc,
@@ -51,7 +51,7 @@ func (t *Table) snapshotSession(c *snapshot.Codec, s *Session) {
 		c.Uint64(&in.begunAt)
 		c.Uint64(&in.backlogAt)
 	}
-	out.snapshotMessages(c, t, s)
+	out.snapshotMessages(c, x.env, s)
 	byID := map[uint64]*message{}
 	if c.Reading() {
 		for _, m := range out.outstanding.list() {
@@ -67,8 +67,8 @@ func (t *Table) snapshotSession(c *snapshot.Codec, s *Session) {
 	out.chunks.dense.set(chunks)
 	snapshot.Slice(c, &in.refusals, chunk)
 	if c.Since(9) {
-		t.windows[sending].snapshot(c, s)
-		t.windows[receiving].snapshot(c, s)
+		x.windows[sending].snapshot(c, s)
+		x.windows[receiving].snapshot(c, s)
 	}
 	if c.Since(8) {
 		snapshot.Slice(c, &out.chunks.sparse, func(k *numberedChunk) {
@@ -102,16 +102,16 @@ func (t *Table) snapshotSession(c *snapshot.Codec, s *Session) {
 		for _, v := range []*bool{&hs.offer.refuseFull, &out.peerFull, &overLimit} {
 			c.Bool(v)
 		}
-		in.setOverLimit(t, overLimit)
+		x.setOverLimit(s, overLimit)
 	}
 	out.flows.snapshot(c)
 	tx.snapshotPaths(c)
-	in.snapshot(c, t)
+	in.snapshot(c, x.env)
 	if c.Reading() {
 		if !s.consistent() {
 			c.Fail(errNumbers)
 		}
-		t.sessions.Put(s.id, s)
+		x.byID.Put(s.id, s)
 	}
 }
 
@@ -156,14 +156,14 @@ func (s *Session) consistent() bool {
 		(s.key.Set == Relay || s.key.Set == Direct || s.key.Set == Relay|Direct)
 }
 
-func (out *sendHalf) snapshotMessages(c *snapshot.Codec, t *Table, s *Session) {
+func (out *sendHalf) snapshotMessages(c *snapshot.Codec, v *env, s *Session) {
 	each := func(m **message) {
 		if c.Reading() {
 			*m = &message{session: s}
 		}
 		x := *m
-		for _, v := range []*uint64{&x.Msg, &x.Deadline, &x.id} {
-			c.Uint64(v)
+		for _, field := range []*uint64{&x.Msg, &x.Deadline, &x.id} {
+			c.Uint64(field)
 		}
 		if c.Since(8) {
 			c.Bool(&x.Response)
@@ -180,8 +180,8 @@ func (out *sendHalf) snapshotMessages(c *snapshot.Codec, t *Table, s *Session) {
 			c.Uint64(&x.Sliding)
 			c.Uint64(&x.seenAt)
 		}
-		for _, v := range []*uint64{&x.at, &x.begin, &x.end} {
-			c.Uint64(v)
+		for _, field := range []*uint64{&x.at, &x.begin, &x.end} {
+			c.Uint64(field)
 		}
 		c.Address(&x.From)
 		c.Address(&x.To)
@@ -192,7 +192,7 @@ func (out *sendHalf) snapshotMessages(c *snapshot.Codec, t *Table, s *Session) {
 			c.Fail(errNumbers)
 		}
 		if c.Reading() && !x.settled {
-			t.deadlines.Add(x.at, x.id, x)
+			v.deadlines.add(x)
 		}
 	}
 	queue := out.queue.list()
@@ -210,7 +210,7 @@ func (out *sendHalf) snapshotMessages(c *snapshot.Codec, t *Table, s *Session) {
 		out.part = part[0]
 	}
 	if c.Reading() {
-		out.limits.recount(&t.numbers, outstanding, out.part, queue)
+		out.limits.recount(&v.numbers, outstanding, out.part, queue)
 		out.chunks.floor = out.base
 	}
 }
@@ -307,7 +307,7 @@ func (tx *transmitter) snapshotPaths(c *snapshot.Codec) {
 	}
 }
 
-func (in *receiveHalf) snapshot(c *snapshot.Codec, t *Table) {
+func (in *receiveHalf) snapshot(c *snapshot.Codec, v *env) {
 	n := in.rseen
 	for left := c.Length(in.buffer.count); left > 0; left-- {
 		if !c.Reading() {
@@ -320,7 +320,7 @@ func (in *receiveHalf) snapshot(c *snapshot.Codec, t *Table) {
 		c.Uint64(&n)
 		snapshotArrived(c, &ch, &direct)
 		if c.Reading() {
-			in.restoreArrived(c, t, n, &ch, direct)
+			in.restoreArrived(c, v, n, &ch, direct)
 		}
 	}
 	c.Bool(&in.open.begun)
@@ -331,8 +331,8 @@ func (in *receiveHalf) snapshot(c *snapshot.Codec, t *Table) {
 	c.Bool(&in.open.tooBig)
 	each := func(o *pendingReceipt) {
 		state := uint8(o.state)
-		for _, v := range []*uint64{&o.begin, &o.end, &o.flow, &o.refusalAt} {
-			c.Uint64(v)
+		for _, field := range []*uint64{&o.begin, &o.end, &o.flow, &o.refusalAt} {
+			c.Uint64(field)
 		}
 		c.Int(&o.cost)
 		c.Byte(&state)
@@ -384,8 +384,8 @@ func snapshotArrived(c *snapshot.Codec, ch *frame.Chunk, direct *bool) {
 }
 
 // restoreArrived puts chunk n back in the reorder buffer. It fails the codec if n is out of range or a duplicate.
-func (in *receiveHalf) restoreArrived(c *snapshot.Codec, t *Table, n uint64, ch *frame.Chunk, direct bool) {
-	if n <= in.rseen || n > in.rseen+t.numbers.reach() || in.buffer.has(n) {
+func (in *receiveHalf) restoreArrived(c *snapshot.Codec, v *env, n uint64, ch *frame.Chunk, direct bool) {
+	if n <= in.rseen || n > in.rseen+v.numbers.reach() || in.buffer.has(n) {
 		c.Fail(errNumbers)
 		return
 	}

@@ -90,7 +90,7 @@ func (s *star) run(ms int) {
 		for _, table := range s.tables {
 			table.Advance(s.now)
 		}
-		if full := s.queued > starBuffer; s.blocks && full != s.tables[0].relays[0].blocked {
+		if full := s.queued > starBuffer; s.blocks && full != s.tables[0].relays.all[0].blocked {
 			s.tables[0].Blocked(relayStub, full)
 		}
 		for _, do := range s.mail[s.now] {
@@ -128,7 +128,7 @@ func (s *star) transmit(from int, a Transmit) {
 	}
 	to, handle := 1-from, uint64(0)
 	if a.Stub == relayStub {
-		url := s.tables[from].relays[0].named[a.Handle]
+		url := s.tables[from].relays.all[0].named[a.Handle]
 		to = slices.IndexFunc(s.tables, func(table *Table) bool { return table.self == url })
 		handle = uint64(max(from, 1))
 	}

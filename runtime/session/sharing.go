@@ -24,15 +24,15 @@ func newSharingTest(lost bool) sharingTest {
 	return sharingTest{remaining: firstSharingPings}
 }
 
-func (s *sharingTest) probe(t *Table, relay *path) {
-	if t.now >= s.next && !relay.relay.blocked {
-		s.nonce = relay.newPing(t, false)
-		s.next = max(t.now+t.numbers.Lease, relay.pausedUntil)
-		relay.transmitPing(t, s.nonce, 0)
+func (s *sharingTest) probe(v *env, relay *path) {
+	if v.now >= s.next && !relay.relay.blocked {
+		s.nonce = relay.newPing(v, false)
+		s.next = max(v.now+v.numbers.Lease, relay.pausedUntil)
+		relay.transmitPing(v, s.nonce, 0)
 	}
 }
 
-func (s *sharingTest) answered(t *Table, pt *path, p ping) {
+func (s *sharingTest) answered(v *env, pt *path, p ping) {
 	if pt.relay == nil || p.nonce != s.nonce || s.remaining == 0 {
 		return
 	}
@@ -42,11 +42,11 @@ func (s *sharingTest) answered(t *Table, pt *path, p ping) {
 		return
 	}
 	f := &channel.flight
-	queue := max(f.ackTime.mean8/8, f.Base+t.numbers.Standing) - f.Base
+	queue := max(f.ackTime.mean8/8, f.Base+v.numbers.Standing) - f.Base
 	switch {
-	case t.now-p.at >= pt.flight.Base+queue/2: // a smaller delay is jitter
+	case v.now-p.at >= pt.flight.Base+queue/2: // a smaller delay is jitter
 		s.remaining += 2
-	case f.LateRounds < 2 && t.now >= f.since+f.Base+queue/2: // a timely answer proves nothing while the queue drains
+	case f.LateRounds < 2 && v.now >= f.since+f.Base+queue/2: // a timely answer proves nothing while the queue drains
 		s.remaining--
 	}
 }

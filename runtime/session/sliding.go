@@ -33,23 +33,23 @@ func (t *Table) SocketMovedAt() uint64 { return t.socketMovedAt }
 // AnswerProgress returns when a backlog last moved that an answer from the peer may wait behind. Ordinary traffic from
 // the peer does not count, or a lost answer would never be noticed.
 func (t *Table) AnswerProgress(url address.Address) (at uint64) {
-	p := t.peers[url]
+	p := t.peers.byURL[url]
 	if p == nil {
 		return 0
 	}
 	for _, s := range p.sessions {
-		at = max(at, s.in.backlogAt, s.socketProgress(t))
+		at = max(at, s.in.backlogAt, s.socketProgress(&t.env))
 	}
 	return at
 }
 
 // socketProgress returns when this runtime's socket or the peer's last moved a backlog, if the session uses those.
-func (s *Session) socketProgress(t *Table) uint64 {
+func (s *Session) socketProgress(v *env) uint64 {
 	pt := s.tx.use[0]
 	if pt == nil || pt.relay == nil || s.peer.absent {
 		return 0
 	}
-	return max(t.socketMovedAt, s.tx.use.peerProgress())
+	return max(v.socketMovedAt, s.tx.use.peerProgress())
 }
 
 // peerProgress returns when the node last reported that the peer's socket moves a backlog.
@@ -61,30 +61,30 @@ func (l *pathList) peerProgress() uint64 {
 }
 
 // slide postpones a sliding deadline if there was progress within its length, and reports whether it did.
-func (m *message) slide(t *Table) bool {
+func (m *message) slide(v *env) bool {
 	if m.Sliding == 0 {
 		return false
 	}
-	at := m.lastProgress(t) + m.Sliding
-	if at <= t.now {
+	at := m.lastProgress(v) + m.Sliding
+	if at <= v.now {
 		return false
 	}
 	m.at = at
-	t.deadlines.Add(m.at, m.id, m)
+	v.deadlines.add(m)
 	return true
 }
 
 // lastProgress returns when the message, or what it waits behind, last moved. A message that waits for a listener
 // gains nothing from other traffic, so a stalled listener is noticed in time.
-func (m *message) lastProgress(t *Table) uint64 {
+func (m *message) lastProgress(v *env) uint64 {
 	s := m.session
-	if m.begin == 0 && m.receiver.unacked > s.out.sendWindow(t) {
+	if m.begin == 0 && m.receiver.unacked > s.out.sendWindow(v) {
 		m = s.out.lastSentTo(m.receiver, m)
 	}
 	if m.end != 0 && m.end <= s.out.seen {
 		return max(m.seenAt, s.tx.use.peerProgress()) // the peer may have to ask its node who the sender is
 	}
-	return max(s.out.seenAt, s.socketProgress(t))
+	return max(s.out.seenAt, s.socketProgress(v))
 }
 
 // lastSentTo returns the latest message in flight to a receiver, or fallback if there is none.

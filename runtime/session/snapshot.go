@@ -18,61 +18,43 @@ func (t *Table) Snapshot(c *snapshot.Codec) {
 		c.Uint64(v)
 	}
 	skipTurnCount(c)
-	c.Uint64(&t.wakeAsked)
+	c.Uint64(&t.flusher.wakeAsked)
 	c.Uint64(&t.dropped)
 	if c.Since(15) {
 		c.Uint64(&t.socketMovedAt)
 	}
 	if c.Since(11) {
-		c.Bool(&t.granted)
+		c.Bool(&t.flusher.granted)
 	}
 	if c.Since(18) {
-		c.Int(&t.admission.added)
+		c.Int(&t.sweeper.added)
 		c.Uint64(&t.admission.nextSearch)
-		c.Uint64(&t.discounted)
+		c.Uint64(&t.sessions.discounted)
 	}
-	snapshot.Slice(c, &t.relays, func(r **relay) {
+	snapshot.Slice(c, &t.relays.all, func(r **relay) {
 		if c.Reading() {
 			*r = &relay{}
 		}
 		(*r).snapshot(c)
 	})
-	snapshot.Entries(c, &t.changes, len(t.peers), t.sortedPeers, t.peerKey, func(p *peer) {
+	snapshot.Entries(c, &t.changes, len(t.peers.byURL), t.peers.sorted, t.peers.key, func(p *peer) {
 		if c.Reading() {
 			p = &peer{}
 		}
 		t.snapshotPeer(c, p)
 	})
-	for _, p := range t.snapshotPeerList(c, t.parked) {
-		t.park(p)
+	for _, p := range t.peers.snapshotList(c, t.work.parked) {
+		t.work.park(p)
 	}
 	if !c.Since(17) {
-		for _, r := range t.relays {
-			r.snapshotWaiting(c, t)
+		for _, r := range t.relays.all {
+			t.snapshotWaiting(c, r)
 		}
 	}
 }
 
-// mark notes that the peer may differ from the last record. A peer is marked when Flush visits it, so code that
-// schedules a peer needs no mark. Nor does code that gets the peer from findOrAddPeer, inOrder or behind.
-func (t *Table) mark(p *peer) { t.changes.Mark(p.id, p) }
-
-func (t *Table) markAll(peers []*peer) []*peer {
-	for _, p := range peers {
-		t.mark(p)
-	}
-	return peers
-}
-
-func (t *Table) peerKey(p *peer) uint64 {
-	if t.peers[p.url] != p {
-		return 0
-	}
-	return p.id
-}
-
-// snapshotPeerList writes references to peers, or returns those that it reads.
-func (t *Table) snapshotPeerList(c *snapshot.Codec, peers []*peer) (read []*peer) {
+// snapshotList writes references to peers, or returns those that it reads.
+func (x *peerIndex) snapshotList(c *snapshot.Codec, peers []*peer) (read []*peer) {
 	for i := range c.Length(len(peers)) {
 		if !c.Reading() {
 			c.Address(&peers[i].url)
@@ -80,11 +62,11 @@ func (t *Table) snapshotPeerList(c *snapshot.Codec, peers []*peer) (read []*peer
 		}
 		var url address.Address
 		c.Address(&url)
-		if t.peers[url] == nil {
+		if x.byURL[url] == nil {
 			c.Fail(errReference)
 			return nil
 		}
-		read = append(read, t.peers[url])
+		read = append(read, x.byURL[url])
 	}
 	return read
 }
@@ -111,7 +93,7 @@ func (t *Table) snapshotPeer(c *snapshot.Codec, p *peer) {
 			*k = new(path)
 			(*k).initRelay(p, &relay{})
 		}
-		(*k).snapshotRelayed(c, t)
+		(*k).snapshotRelayed(c, &t.relays)
 	})
 	snapshot.Slice(c, &p.channels, func(k **path) {
 		if c.Reading() {
@@ -120,18 +102,16 @@ func (t *Table) snapshotPeer(c *snapshot.Codec, p *peer) {
 		(*k).snapshot(c)
 	})
 	if c.Reading() {
-		t.peers[p.url] = p
+		t.peers.put(p)
 		for _, pt := range p.channels {
-			t.channels[pt.stub] = pt
+			t.channels.put(pt)
 		}
-		if p.wakeAt != 0 {
-			t.wakes.Add(p.wakeAt, p.id, p)
-		}
+		t.flusher.addWake(p)
 	}
 	snapshot.Slice(c, &p.sessions, func(s **Session) {
 		if c.Reading() {
 			*s = &Session{peer: p}
 		}
-		t.snapshotSession(c, *s)
+		t.sessions.snapshotSession(c, *s)
 	})
 }

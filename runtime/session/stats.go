@@ -19,21 +19,21 @@ type Stats struct {
 
 // Stats returns the statistics of all sessions, with the peers in the order of their creation.
 func (t *Table) Stats() (list []Stats) {
-	for _, p := range t.sortedPeers() {
+	for _, p := range t.peers.sorted() {
 		for _, s := range p.sessions {
-			list = append(list, s.stats(t))
+			list = append(list, s.stats(&t.env))
 		}
 	}
 	return list
 }
 
-func (s *Session) stats(t *Table) Stats {
+func (s *Session) stats(v *env) Stats {
 	x := Stats{
 		Session: s.id, Peer: s.peer.url, Lane: s.key.Lane,
 		Acknowledged: s.out.acknowledged, Resent: s.tx.resent, Repeated: s.in.repeated,
 		Queued: s.out.unnumbered(), Unacknowledged: s.out.undoneCost - chunkCost*int(s.out.next-1-s.out.base),
 	}
-	if pt := s.tx.preferred(t); pt != nil {
+	if pt := s.tx.preferred(v); pt != nil {
 		x.RTT = pt.srtt
 		x.Stub = pt.stub
 		x.Direct = pt.relay == nil

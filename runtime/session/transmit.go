@@ -3,41 +3,41 @@ package session
 import "github.com/hyroute/hyroute/runtime/frame"
 
 // hasChunkReady reports whether a chunk is ready to be numbered.
-func (s *Session) hasChunkReady(t *Table) bool {
+func (s *Session) hasChunkReady(v *env) bool {
 	if s.out.part != nil {
-		return s.out.roomToNumber(t)
+		return s.out.roomToNumber(v)
 	}
-	return len(s.in.refusals) > 0 || s.in.reportsDue(t) || s.out.queue.len() > 0 && s.out.nextQueued(t) >= 0
+	return len(s.in.refusals) > 0 || s.in.reportsDue(v) || s.out.queue.len() > 0 && s.out.nextQueued(v) >= 0
 }
 
 // numberNext numbers a report of the receive half, or else a chunk of the send half, and reports whether it did. A
 // report never stands inside a message.
-func (s *Session) numberNext(t *Table, room, full int) bool {
+func (s *Session) numberNext(v *env, room, full int) bool {
 	switch {
 	case s.out.part != nil:
 	case len(s.in.refusals) > 0:
 		return s.in.numberRefusal(room, full)
-	case s.in.reportsDue(t):
+	case s.in.reportsDue(v):
 		numbered := s.in.numberReport(room)
 		if numbered {
 			return true
 		}
 	}
-	return s.out.numberNext(t, room, full)
+	return s.out.numberNext(v, room, full)
 }
 
 // sendChunks sends one frame with as many chunks as fit, starting after the path's cursor. It returns the frame's size,
 // or 0 if there was no chunk to send.
-func (tx *transmitter) sendChunks(t *Table, pt *path) int {
+func (tx *transmitter) sendChunks(v *env, pt *path) int {
 	s := tx.session
 	cur := tx.cursor(pt)
 	first := max(cur.at, tx.out.seen) + 1
 	var h frame.Header
 	s.header(&h, false)
 	h.First = first
-	h.Chunks = t.chunks[:0]
-	from := len(t.pooled.parts)
-	room := pt.frameSize(t) - 64
+	h.Chunks = v.chunks[:0]
+	from := len(v.pooled.parts)
+	room := pt.frameSize(v) - 64
 	headRoom := frame.MaxHeader - 512
 	if h.Long {
 		room -= 32 + len(s.key.Lane) + 16*len(s.handshake.continues)
@@ -49,7 +49,7 @@ func (tx *transmitter) sendChunks(t *Table, pt *path) int {
 			break
 		}
 		if n >= tx.out.next {
-			numbered := s.numberNext(t, room, full)
+			numbered := s.numberNext(v, room, full)
 			if !numbered {
 				break
 			}
@@ -65,7 +65,7 @@ func (tx *transmitter) sendChunks(t *Table, pt *path) int {
 		room -= size + ch.length
 		headRoom -= size
 		if ch.length > 0 {
-			t.pooled.parts = append(t.pooled.parts, Part{ch.message.Msg, ch.offset, ch.length})
+			v.pooled.parts = append(v.pooled.parts, Part{ch.message.Msg, ch.offset, ch.length})
 		}
 		cur.at = n
 		if n <= tx.top {
@@ -78,26 +78,26 @@ func (tx *transmitter) sendChunks(t *Table, pt *path) int {
 	if len(h.Chunks) == 0 {
 		return 0
 	}
-	t.chunks = h.Chunks
+	v.chunks = h.Chunks
 	// A retransmission has neither flag: the peer may have restarted as an earlier release, which drops such a frame.
-	h.AckLater = !repeats && tx.mayAckLater(t, &h)
+	h.AckLater = !repeats && tx.mayAckLater(v, &h)
 	h.AckNow = !repeats && !h.AckLater && tx.out.waitsOnlyFor(&h)
 	tx.out.probe.countFrame()
-	s.peer.chunkMoved(t, &h)
+	s.peer.chunkMoved(v, &h)
 	wasLazy := tx.lazy != 0
 	tx.lazy.note(&h)
 	if tx.rtoAt == 0 || wasLazy && !h.AckLater {
-		tx.rtoAt = earlier(tx.rtoAt, t.now+tx.rtoLength(t))
+		tx.rtoAt = earlier(tx.rtoAt, v.now+tx.rtoLength(v))
 	}
 	before := pt.flight.sentBytes
-	s.transmit(t, pt, &h, 0, t.pooled.parts[from:len(t.pooled.parts):len(t.pooled.parts)])
+	s.transmit(v, pt, &h, 0, v.pooled.parts[from:len(v.pooled.parts):len(v.pooled.parts)])
 	size := pt.flight.sentBytes - before
-	timed := tx.timeFrame(t, pt, cur.at, h.AckLater)
+	timed := tx.timeFrame(v, pt, cur.at, h.AckLater)
 	if tx.bulk.until != 0 {
-		tx.bulk.sent(t, pt, size, timed)
+		tx.bulk.sent(v, pt, size, timed)
 	}
 	if pt.relay != nil && s.peer.absent {
-		pt.pausedUntil = t.now + tx.rtoLength(t) // one frame is enough to find out whether the peer is back
+		pt.pausedUntil = v.now + tx.rtoLength(v) // one frame is enough to find out whether the peer is back
 	}
 	return int(size)
 }
@@ -125,63 +125,63 @@ type bareFrame struct {
 	hello      bool // the frame is long even if the session needs no hello
 }
 
-func (s *Session) transmitBare(t *Table, pt *path, b bareFrame) {
+func (s *Session) transmitBare(v *env, pt *path, b bareFrame) {
 	var h frame.Header
 	s.header(&h, b.hello)
 	h.Ping = b.ping
 	h.Pong = b.pong
-	s.transmit(t, pt, &h, b.pad, nil)
+	s.transmit(v, pt, &h, b.pad, nil)
 }
 
-func (s *Session) transmit(t *Table, pt *path, h *frame.Header, pad int, parts []Part) {
+func (s *Session) transmit(v *env, pt *path, h *frame.Header, pad int, parts []Part) {
 	if !pt.open() {
 		return
 	}
 	if h.Long {
-		h.Hello.Window = uint64(s.in.receiveWindow(t))
-		h.Hello.Largest = uint64(t.numbers.Largest)
+		h.Hello.Window = uint64(s.in.receiveWindow(v))
+		h.Hello.Largest = uint64(v.numbers.Largest)
 		h.Hello.Features = frame.FeatureTaken | frame.FeatureAckNow | frame.FeatureAckLater | frame.FeatureRefuseFull
-		if t.relayOnly {
+		if v.relayOnly {
 			h.Hello.Features |= frame.FeatureRelayOnly
 		}
 	}
 	// Append cannot fail: the largest header is that of a DEF in a long frame, with two addresses and 300 bytes.
-	from := len(t.pooled.heads)
-	heads, err := h.Append(t.pooled.heads)
+	from := len(v.pooled.heads)
+	heads, err := h.Append(v.pooled.heads)
 	if err != nil {
 		panic("session: " + err.Error())
 	}
-	t.pooled.heads = heads
+	v.pooled.heads = heads
 	head := heads[from:len(heads):len(heads)]
-	a := t.pooled.transmit.Lend()
+	a := v.pooled.transmit.Lend()
 	if a == nil {
-		a = t.pooled.transmit.Add(new(Transmit))
+		a = v.pooled.transmit.Add(new(Transmit))
 	}
 	*a = Transmit{Stub: pt.stub, Head: head, Pad: pad, Parts: parts}
 	if pt.relay != nil {
 		a.Stub = pt.relay.stub
-		a.Handle = pt.relay.handle(t, s.peer.url)
+		a.Handle = pt.relay.handle(v, s.peer.url)
 		pt.checkAt = 0
 	}
-	t.act(a)
+	v.act(a)
 	size := len(head) + pad
 	for _, p := range parts {
 		size += p.Length
 	}
 	if len(h.Chunks) > 0 || h.Ping != 0 {
-		pt.flight.sent(t, size)
+		pt.flight.sent(v, size)
 	}
-	pt.spent(t, size)
+	pt.spent(v, size)
 	if s.tx.use.has(pt) || s.tx.use[0] == nil {
-		s.in.ack.sent(t.now)
-		s.handshake.sent(t.now, h.Long)
+		s.in.ack.sent(v.now)
+		s.handshake.sent(v.now, h.Long)
 	}
 }
 
 // acknowledge sends a frame without chunks if an acknowledgement, a hello or a window announcement is due.
-func (s *Session) acknowledge(t *Table) {
-	due := s.in.ack.at != 0 && t.now >= s.in.ack.at
-	due = due || s.handshake.isFrameDue(t)
+func (s *Session) acknowledge(v *env) {
+	due := s.in.ack.at != 0 && v.now >= s.in.ack.at
+	due = due || s.handshake.isFrameDue(v)
 	announce := s.in.growth.announce
 	if !due && !announce {
 		return
@@ -190,12 +190,12 @@ func (s *Session) acknowledge(t *Table) {
 	ack := bareFrame{hello: announce} // only a hello carries the window
 	for _, pt := range use {
 		if pt != nil && pt.open() {
-			s.transmitBare(t, pt, ack)
+			s.transmitBare(v, pt, ack)
 		}
 	}
 	// Also answer on the relay that brought the last chunk: the peer may already know that the channel is dead.
 	if pt := s.tx.lastRelay; pt != nil && !use.has(pt) && use[0] != nil && use[0].relay == nil {
-		s.transmitBare(t, pt, ack)
+		s.transmitBare(v, pt, ack)
 	}
 	s.in.growth.announced()
 }

@@ -61,22 +61,22 @@ func (tx *transmitter) rewind(pt *path) {
 
 // lostBy resends the unseen chunks after relay pt has lost frames and recovered. It also clears the backoff that the
 // retransmission timeout built up during the outage.
-func (tx *transmitter) lostBy(t *Table, pt *path) {
+func (tx *transmitter) lostBy(v *env, pt *path) {
 	tx.rewind(pt)
-	tx.inquireNow(t)
+	tx.inquireNow(v)
 	if tx.use.has(pt) && tx.rtoAt != 0 {
 		tx.rto = 0
-		tx.rtoAt = t.now + tx.rtoLength(t)
+		tx.rtoAt = v.now + tx.rtoLength(v)
 	}
 }
 
 // choosePaths updates the paths in use, and emits Preferred if the preferred path changes. A path that comes into
 // use starts with the first unseen chunk. A superseded session uses no path.
-func (tx *transmitter) choosePaths(t *Table) {
+func (tx *transmitter) choosePaths(v *env) {
 	s := tx.session
 	var use pathList
 	if !s.handshake.superseded {
-		use = s.peer.choose(t, s.key.Set)
+		use = s.peer.choose(v, s.key.Set)
 	}
 	why := s.peer.pathReason
 	if s.peer.race != nil {
@@ -85,9 +85,9 @@ func (tx *transmitter) choosePaths(t *Table) {
 	for _, pt := range use {
 		if pt != nil && !tx.use.has(pt) {
 			tx.rewind(pt)
-			tx.inquireNow(t)
+			tx.inquireNow(v)
 			if pt.relay != nil && pt.state == good {
-				pt.leaseStart = max(pt.leaseStart, t.now) // renew the lease: an unused relay gets no PINGs
+				pt.leaseStart = max(pt.leaseStart, v.now) // renew the lease: an unused relay gets no PINGs
 			}
 		}
 	}
@@ -98,7 +98,7 @@ func (tx *transmitter) choosePaths(t *Table) {
 			stub = use[0].relay.stub
 		}
 		if tx.use[0] != nil {
-			t.act(&Preferred{Session: s.id, Peer: s.peer.url, Stub: stub, Direct: direct, Reason: why})
+			v.act(&Preferred{Session: s.id, Peer: s.peer.url, Stub: stub, Direct: direct, Reason: why})
 		}
 	}
 	tx.use = use
@@ -107,11 +107,11 @@ func (tx *transmitter) choosePaths(t *Table) {
 // Path returns the stub of the path that a session with this key would prefer, and whether that is a data channel.
 // known is false if there is no such path. Path ignores bulk transfers; see FasterRelay.
 func (t *Table) Path(url address.Address, key Key) (stub uint64, direct, known bool) {
-	p := t.peers[url]
+	p := t.peers.byURL[url]
 	if p == nil {
 		return 0, false, false
 	}
-	pt := p.choose(t, key.Set)[0]
+	pt := p.choose(&t.env, key.Set)[0]
 	if pt == nil {
 		return 0, false, false
 	}
@@ -122,11 +122,11 @@ func (t *Table) Path(url address.Address, key Key) (stub uint64, direct, known b
 }
 
 // seenAdvanced confirms the frames that the peer has seen, and restarts the retransmission timeout.
-func (tx *transmitter) seenAdvanced(t *Table) {
+func (tx *transmitter) seenAdvanced(v *env) {
 	for _, cur := range tx.cursors {
 		pt := cur.path
 		pt.fullNotices = 0
-		confirmed := pt.confirmSeen(t, tx.session, tx.out.seen)
+		confirmed := pt.confirmSeen(v, tx.session, tx.out.seen)
 		if confirmed {
 			pt.hedge.backoff = 0
 		}
@@ -134,56 +134,56 @@ func (tx *transmitter) seenAdvanced(t *Table) {
 	tx.rto = 0
 	tx.rtoAt = 0
 	if tx.session.unseen() {
-		tx.rtoAt = t.now + tx.rtoLength(t)
+		tx.rtoAt = v.now + tx.rtoLength(v)
 	}
 }
 
-func (tx *transmitter) checkRTO(t *Table) {
-	if tx.rtoAt != 0 && t.now >= tx.rtoAt {
-		tx.timeOut(t)
+func (tx *transmitter) checkRTO(v *env) {
+	if tx.rtoAt != 0 && v.now >= tx.rtoAt {
+		tx.timeOut(v)
 	}
 }
 
 // ensureRTO starts the retransmission timeout of unseen chunks that wait for room on their path, as after a restore.
 // Sending would start it too, but only the timeout's PING may ever make that room.
-func (tx *transmitter) ensureRTO(t *Table) {
+func (tx *transmitter) ensureRTO(v *env) {
 	if tx.rtoAt == 0 && tx.session.unseen() && tx.use[0] != nil && tx.use[0].open() {
-		tx.rtoAt = t.now + tx.rtoLength(t)
+		tx.rtoAt = v.now + tx.rtoLength(v)
 	}
 }
 
 // timeOut handles an expired retransmission timeout. It doubles the timeout, and checks a lone relay for a loss. Other
 // paths are rewound, and put into doubt if they are health-checked.
-func (tx *transmitter) timeOut(t *Table) {
+func (tx *transmitter) timeOut(v *env) {
 	if !tx.session.unseen() {
 		tx.rtoAt = 0
 		return
 	}
-	tx.rto = min(2*max(tx.rto, t.numbers.MinRTO), t.numbers.MaxRTO)
-	tx.rtoAt = t.now + tx.rtoLength(t)
+	tx.rto = min(2*max(tx.rto, v.numbers.MinRTO), v.numbers.MaxRTO)
+	tx.rtoAt = v.now + tx.rtoLength(v)
 	// The peer may have lost the state that a short frame's tag refers to, and could then not identify the session.
 	tx.session.handshake.requireHello()
 	for _, pt := range tx.use {
-		if pt == nil || pt.relay == nil && t.channels[pt.stub] != pt {
+		if pt == nil || pt.relay == nil && !pt.peer.hasChannel(pt) {
 			continue // no path, or a data channel that has closed since the paths were chosen
 		}
 		if pt.relay != nil && tx.use[1] == nil {
-			tx.checkForLoss(t, pt)
+			tx.checkForLoss(v, pt)
 		} else {
 			tx.rewind(pt)
-			pt.flight.timedOut(t)
+			pt.flight.timedOut(v)
 		}
 		if pt.healthChecked() {
-			pt.intoDoubt(t, "timeout")
+			pt.intoDoubt(v, "timeout")
 		}
 	}
 }
 
 // rtoLength returns the retransmission timeout: how long to wait for seen to advance.
-func (tx *transmitter) rtoLength(t *Table) uint64 {
-	length := max(tx.rto, t.numbers.MinRTO)
+func (tx *transmitter) rtoLength(v *env) uint64 {
+	length := max(tx.rto, v.numbers.MinRTO)
 	if pt := tx.use[0]; pt != nil && pt.measured {
-		length = max(length, min(3*pt.srtt, t.numbers.MaxRTO))
+		length = max(length, min(3*pt.srtt, v.numbers.MaxRTO))
 	}
 	if tx.lazy.coversAfter(tx.out.base) {
 		length += lazyTimeout
@@ -192,15 +192,15 @@ func (tx *transmitter) rtoLength(t *Table) uint64 {
 }
 
 // wake returns the time of the transmitter's next timer, or 0.
-func (tx *transmitter) wake(t *Table) (at uint64) {
+func (tx *transmitter) wake(v *env) (at uint64) {
 	if tx.bulk.paced {
-		at = tx.bulk.wake(t, tx.use)
+		at = tx.bulk.wake(v, tx.use)
 	}
 	if tx.session.unseen() {
 		at = earlier(at, tx.rtoAt)
 	}
 	if tx.inquiry.at != 0 {
-		at = earlier(at, max(tx.inquiry.at, t.now))
+		at = earlier(at, max(tx.inquiry.at, v.now))
 	}
 	return at
 }
