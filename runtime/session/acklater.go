@@ -48,8 +48,8 @@ func (tx *transmitter) awaitsAck() bool {
 
 // pathsAreGood reports whether no path needs PINGs to check its health.
 func (p *peer) pathsAreGood() bool {
-	for _, pt := range p.channels {
-		if pt.state != good || pt.hedging() {
+	for _, c := range p.channels {
+		if c.path.state != good || c.path.hedging() {
 			return false
 		}
 	}

@@ -169,9 +169,9 @@ func (p *peer) watched() bool {
 	if p.leftNode {
 		return false
 	}
-	for _, pt := range p.relays {
-		_, named := pt.relay.out[p.url]
-		if (named || pt.checkAt != 0) && !pt.absent {
+	for _, r := range p.relays {
+		_, named := r.socket.out[p.url]
+		if (named || r.checkAt != 0) && !r.absent {
 			return true
 		}
 	}

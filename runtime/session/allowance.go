@@ -49,16 +49,16 @@ func (a *allowance) blocked(v *env, least int) { a.perStep = max(a.limit(v)/2, l
 // allowance returns the path's allowance. All peers behind a relay share one.
 func (pt *path) allowance() *allowance {
 	if pt.relay != nil {
-		return &pt.relay.stepLimit
+		return &pt.relay.socket.stepLimit
 	}
-	return &pt.stepLimit
+	return &pt.channel.stepLimit
 }
 
 // spent records that n bytes were sent on the path. If that uses up the allowance, the peer continues in a later step,
 // which gives the host a chance to report that the path is blocked. A relay's scheduler remembers its peers itself.
 func (pt *path) spent(v *env, n int) {
 	usedUp := pt.allowance().spend(v, n)
-	if usedUp && pt.relay == nil {
+	if usedUp && pt.channel != nil {
 		v.work.park(pt.peer)
 	}
 }

@@ -58,7 +58,7 @@ func (b *bulk) choose(p *peer, usual pathList) (use pathList, why string) {
 	wasMoved := b.moved
 	use = usual
 	channel, relay := p.racePaths()
-	b.paced = b.until != 0 && (r.running || r.won) && relay != nil && relay.encrypted
+	b.paced = b.until != 0 && (r.running || r.won) && relay != nil && relay.relay.encrypted
 	b.moved = b.paced && r.won
 	switch {
 	case b.moved && r.running:
@@ -81,14 +81,14 @@ func (b *bulk) choose(p *peer, usual pathList) (use pathList, why string) {
 
 // holds reports whether the session must wait before it sends on path pt, to stay within the relay's granted rate.
 func (b *bulk) holds(v *env, pt *path) bool {
-	return b.paced && pt.relay != nil && v.now < pt.relay.grant.readyAt()
+	return b.paced && pt.relay != nil && v.now < pt.relay.socket.grant.readyAt()
 }
 
 // sent charges a frame of the given size to the grant, and measures the path's delay by PING if necessary. timed says
 // whether the frame's acknowledgement will measure that delay.
 func (b *bulk) sent(v *env, pt *path, size uint64, timed bool) {
 	if b.paced && pt.relay != nil {
-		pt.relay.grant.spend(v.now, size)
+		pt.relay.socket.grant.spend(v.now, size)
 	}
 	if !timed || b.paced && pt.peer.race.running {
 		pt.timeByPing(v)
@@ -100,7 +100,7 @@ func (b *bulk) wake(v *env, use pathList) uint64 {
 	at := b.until
 	for _, pt := range use {
 		if pt != nil && b.holds(v, pt) {
-			at = earlier(at, pt.relay.grant.readyAt())
+			at = earlier(at, pt.relay.socket.grant.readyAt())
 		}
 	}
 	return at
@@ -111,7 +111,7 @@ func (t *Table) FasterRelay(url address.Address) uint64 {
 	if p := t.peers.byURL[url]; p != nil {
 		for _, s := range p.sessions {
 			if pt := s.tx.preferred(&t.env); s.tx.bulk.moved && pt != nil && pt.relay != nil {
-				return pt.relay.stub
+				return pt.relay.socket.stub
 			}
 		}
 	}

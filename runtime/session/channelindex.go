@@ -5,38 +5,38 @@ import "github.com/hyroute/hyroute/runtime/address"
 // channelIndex finds a table's data channels by stub, and keeps their peers' lists in step.
 type channelIndex struct {
 	*env
-	byStub map[uint64]*path
+	byStub map[uint64]*channelPath
 }
 
-func (x *channelIndex) put(pt *path) { x.byStub[pt.stub] = pt }
+func (x *channelIndex) put(c *channelPath) { x.byStub[c.stub] = c }
 
-func (x *channelIndex) reset() { x.byStub = map[uint64]*path{} }
+func (x *channelIndex) reset() { x.byStub = map[uint64]*channelPath{} }
 
 // open adds a data channel to the peer.
 func (x *channelIndex) open(p *peer, stub uint64) {
-	pt := &path{peer: p, stub: stub}
-	p.channels = append(p.channels, pt)
-	x.put(pt)
+	c := newChannelPath(p, stub)
+	p.channels = append(p.channels, c)
+	x.put(c)
 	x.work.touch(p)
 }
 
 // close removes a data channel, and asks the owner to close it.
-func (x *channelIndex) close(pt *path, reason string) {
-	x.act(&CloseChannel{Stub: pt.stub, Peer: pt.peer.url})
-	x.remove(pt, reason)
+func (x *channelIndex) close(c *channelPath, reason string) {
+	x.act(&CloseChannel{Stub: c.stub, Peer: c.path.peer.url})
+	x.remove(c, reason)
 }
 
-func (x *channelIndex) remove(pt *path, reason string) {
-	delete(x.byStub, pt.stub)
-	p := pt.peer
+func (x *channelIndex) remove(c *channelPath, reason string) {
+	delete(x.byStub, c.stub)
+	p := c.path.peer
 	for i, other := range p.channels {
-		if other == pt {
+		if other == c {
 			p.channels = append(p.channels[:i:i], p.channels[i+1:]...)
 			break
 		}
 	}
 	for _, s := range p.sessions {
-		s.tx.forgetCursor(pt)
+		s.tx.forgetCursor(&c.path)
 	}
 	p.pathReason = reason
 	x.work.touch(p)
@@ -64,18 +64,17 @@ func (t *Table) ChannelOpened(url address.Address, node, stub uint64) {
 
 // ChannelGone reports that a data channel has closed.
 func (t *Table) ChannelGone(stub uint64, reason string) {
-	if pt := t.channels.byStub[stub]; pt != nil {
-		t.channels.remove(pt, reason)
+	if c := t.channels.byStub[stub]; c != nil {
+		t.channels.remove(c, reason)
 	}
 }
 
 // ChannelParallel reports whether a data channel's transport spreads large frames over several connections, and
 // whether it is still trying how many to use.
 func (t *Table) ChannelParallel(stub uint64, parallel, trying bool) {
-	if pt := t.channels.byStub[stub]; pt != nil {
-		t.mark(pt.peer)
-		pt.flight.parallel = parallel
-		pt.flight.trying = trying
+	if c := t.channels.byStub[stub]; c != nil {
+		t.mark(c.path.peer)
+		c.path.flight.setParallel(parallel, trying)
 	}
 }
 
@@ -86,8 +85,8 @@ func (t *Table) Channels(url address.Address) (open int, usable bool, holdUntil 
 	if p == nil {
 		return 0, false, 0
 	}
-	for _, pt := range p.channels {
-		usable = usable || pt.state == good
+	for _, c := range p.channels {
+		usable = usable || c.path.state == good
 	}
 	return len(p.channels), usable, p.holdUntil
 }
@@ -97,8 +96,8 @@ func (t *Table) Channels(url address.Address) (open int, usable bool, holdUntil 
 func (t *Table) NetworkChanged() {
 	for _, p := range t.peers.inOrder() {
 		p.holdUntil = min(p.holdUntil, t.now)
-		for _, pt := range p.channels {
-			pt.intoDoubt(&t.env, "network-changed")
+		for _, c := range p.channels {
+			c.path.intoDoubt(&t.env, "network-changed")
 		}
 		p.askChannels(&t.env)
 	}

@@ -150,6 +150,11 @@ func (f *flight) queued(v *env) {
 	f.ceilingUntil = v.now + f.RoundTrip() + v.numbers.SlowStanding
 }
 
+func (f *flight) setParallel(parallel, trying bool) {
+	f.parallel = parallel
+	f.trying = trying
+}
+
 // probed records that a data channel answered a large PING after took ms. If that was soon, the channel's delays are
 // due to losses and stalls, and its limit never falls below Numbers.LeastFlight.
 func (f *flight) probed(v *env, took uint64) {

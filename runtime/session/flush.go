@@ -74,18 +74,18 @@ func (f *flusher) prepare(p *peer) {
 		s.tx.checkRTO(f.env)
 	}
 	// Closing a channel does not modify the slice being iterated.
-	for _, pt := range p.channels {
-		abandoned := pt.updateState(f.env)
+	for _, c := range p.channels {
+		abandoned := c.updateState(f.env)
 		if abandoned {
-			f.channels.close(pt, "abandoned")
+			f.channels.close(c, "abandoned")
 		}
 	}
 	surplus := p.prune(f.env)
 	if surplus != nil {
 		f.channels.close(surplus, "surplus")
 	}
-	for _, pt := range p.relays {
-		pt.updateState(f.env)
+	for _, r := range p.relays {
+		r.updateState(f.env)
 	}
 	gone := p.checkAbsence(f.env)
 	if gone {
@@ -111,9 +111,9 @@ func (f *flusher) allowRaces() { f.granted = true }
 
 // awaitBlockedRelays queues the peer at its blocked relays, which hold back its PINGs.
 func (f *flusher) awaitBlockedRelays(p *peer) {
-	for _, pt := range p.relays {
-		if pt.relay.blocked && f.peers.has(p) { // the peer may have been dropped in this step
-			pt.awaitRelay()
+	for _, r := range p.relays {
+		if r.socket.blocked && f.peers.has(p) { // the peer may have been dropped in this step
+			r.awaitRelay()
 		}
 	}
 }

@@ -49,53 +49,53 @@ func (r *roundTrip) add(took uint64) {
 	r.mean8 = r.mean8 - mean + took
 }
 
-func (pt *path) hedging() bool { return pt.hedge.since != 0 }
+func (pt *path) hedging() bool { return pt.channel != nil && pt.channel.hedge.since != 0 }
 
-// mayHedge reports whether the path is a good data channel that is not hedging yet, and a relay is open.
-func (pt *path) mayHedge() bool {
-	return pt.relay == nil && pt.state == good && !pt.hedging() && pt.peer.liveRelays() > 0
+// mayHedge reports whether the channel is good and not hedging yet, and a relay is open.
+func (c *channelPath) mayHedge() bool {
+	return c.path.state == good && !c.path.hedging() && c.path.peer.liveRelays() > 0
 }
 
 // ackWait returns how long a frame of the given size may go without an acknowledgement.
-func (pt *path) ackWait(v *env, size int) uint64 {
-	f := &pt.flight
-	wait := 3 * pt.srtt
+func (c *channelPath) ackWait(v *env, size int) uint64 {
+	f := &c.path.flight
+	wait := 3 * c.path.srtt
 	if r := f.ackTime; r.mean8 != 0 {
 		wait = max(r.mean8/4, r.mean8/8+r.deviation4)
 	}
 	// The samples may come from small frames. A large one also needs time to leave, on a link that may be several times
 	// slower than the limit in flight assumes.
 	transfer := 3 * uint64(min(size, v.numbers.LargeFrame)) * (f.Base + f.Queue(&v.congestion)) / uint64(f.limit(v))
-	return (max(wait, minAckWait) + v.numbers.AckDelay + transfer) << min(pt.hedge.backoff, 8)
+	return (max(wait, minAckWait) + v.numbers.AckDelay + transfer) << min(c.hedge.backoff, 8)
 }
 
 // lateAt returns when the first frame that only this channel carries becomes late, or 0 for never.
-func (pt *path) lateAt(v *env) (at uint64, kind lateness) {
-	if !pt.mayHedge() {
+func (c *channelPath) lateAt(v *env) (at uint64, kind lateness) {
+	if !c.mayHedge() {
 		return 0, kind
 	}
-	f := &pt.flight
+	f := &c.path.flight
 	for i := range f.frames {
 		m := &f.frames[i]
 		if m.sentBytes <= f.clearedBytes || m.lazy() && kind == lateLazy {
 			continue
 		}
 		since := max(m.At, f.movedAt)
-		wait := pt.ackWait(v, int(m.sentBytes-f.clearedBytes))
-		if m.lazy() && pt.hedge.reminded <= m.At {
-			at = max(since+wait+maxAckLater, pt.hedge.notBefore)
+		wait := c.ackWait(v, int(m.sentBytes-f.clearedBytes))
+		if m.lazy() && c.hedge.reminded <= m.At {
+			at = max(since+wait+maxAckLater, c.hedge.notBefore)
 			kind = lateLazy
 			continue
 		}
 		next := lateAwaited
 		if m.lazy() {
 			next = lateReminded
-			since = max(since, pt.hedge.reminded)
-			if pt.hedge.heard > m.At+wait {
+			since = max(since, c.hedge.reminded)
+			if c.hedge.heard > m.At+wait {
 				wait += busyWait
 			}
 		}
-		if due := max(since+wait, pt.hedge.notBefore); kind != lateLazy || due <= at {
+		if due := max(since+wait, c.hedge.notBefore); kind != lateLazy || due <= at {
 			return due, next
 		}
 		break
@@ -104,43 +104,47 @@ func (pt *path) lateAt(v *env) (at uint64, kind lateness) {
 }
 
 // checkLate starts hedging if an acknowledgement is late.
-func (pt *path) checkLate(v *env) {
-	switch at, kind := pt.lateAt(v); {
+func (c *channelPath) checkLate(v *env) {
+	switch at, kind := c.lateAt(v); {
 	case at == 0 || v.now < at:
-	case v.now > at+stallGrace && at != pt.hedge.notBefore:
-		pt.hedge.notBefore = v.now + stallGrace // this side ran late, and the acknowledgement may be waiting to be read
+	case v.now > at+stallGrace && at != c.hedge.notBefore:
+		c.hedge.notBefore = v.now + stallGrace // this side ran late, and the acknowledgement may be waiting to be read
 		if kind != lateAwaited {
-			pt.hedge.notBefore += min(8*(v.now-at), busyWait)
+			c.hedge.notBefore += min(8*(v.now-at), busyWait)
 		}
 	case kind == lateLazy:
-		pt.hedge.reminded = v.now
-		pt.pingWanted = true
-		pt.nextPing = 0
+		c.hedge.reminded = v.now
+		c.askNow()
 	default:
 		// Retransmitted chunks give no samples, so only a longer wait can detect a longer round trip (Karn's
 		// algorithm). If PINGs pass and payload does not, the wait grows until the retransmission timeout comes first.
-		pt.hedge.backoff++
-		pt.startHedge(v)
+		c.hedge.backoff++
+		c.startHedge(v)
 	}
 }
 
-func (pt *path) startHedge(v *env) {
-	pt.hedge.since = v.now
-	pt.pingWanted = true
-	pt.nextPing = 0
+func (c *channelPath) startHedge(v *env) {
+	c.hedge.since = v.now
+	c.askNow()
 }
+
+func (c *channelPath) chunksHeard(v *env) { c.hedge.heard = v.now }
+
+// frameConfirmed ends the backoff, because the round trip has a new sample.
+func (c *channelPath) frameConfirmed() { c.hedge.backoff = 0 }
 
 // arrivedBy notes the path of a frame whose chunks end at number last.
 func (tx *transmitter) arrivedBy(v *env, pt *path, last uint64) {
-	if pt.relay == nil {
+	if pt.channel != nil {
 		tx.lastRelay = nil
-		pt.hedge.heard = v.now
+		pt.channel.chunksHeard(v)
 		return
 	}
 	seen := tx.session.in.rseen
 	// The relay overtook the channel, so the peer is hedging. A reply should not have to wait for a timeout of its own.
-	if d := tx.use[0]; tx.lastRelay == nil && seen > 0 && last > seen && d != nil && d.mayHedge() {
-		d.startHedge(v)
+	overtook := tx.lastRelay == nil && seen > 0 && last > seen
+	if d := tx.use[0]; overtook && d != nil && d.channel != nil && d.channel.mayHedge() {
+		d.channel.startHedge(v)
 	}
 	tx.lastRelay = pt
 }

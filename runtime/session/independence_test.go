@@ -287,7 +287,7 @@ func TestDroppingAPartialMessageLeavesNoPlaceInAScheduler(t *testing.T) {
 	p.post(1, 3, 5_000_000)
 	p.until(p.now + 150)
 	peer := p.sides[1].peers.byURL[p.urls[0]]
-	waiting := &peer.relays[0].waiting
+	waiting := &peer.relays[0].path.waiting
 	if peer.partialBytes() == 0 || waiting.backlogs != 1 {
 		t.Fatalf("%d bytes have arrived, and %d sessions wait", peer.partialBytes(), waiting.backlogs)
 	}

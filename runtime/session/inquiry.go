@@ -27,7 +27,7 @@ func (tx *transmitter) inquire(v *env) {
 		if pt == nil || !pt.writable(v) {
 			continue
 		}
-		if pt.relay == nil && tx.inquiry.tries > 0 && pt.unanswered > 0 && pt.state == good {
+		if pt.channel != nil && tx.inquiry.tries > 0 && pt.unanswered > 0 && pt.state == good {
 			pt.intoDoubt(v, "timeout")
 			v.work.touch(tx.session.peer)
 		}

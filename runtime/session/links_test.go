@@ -106,7 +106,9 @@ func (x *transfer) send(size int, lanes ...string) uint64 {
 	for busy := true; busy && x.err == "" && x.now < from+3_000_000; x.runUntil(x.now + 5) {
 		busy = false
 		for _, lane := range lanes {
-			session := func() *Session { return e.table.admission.session(e.table.peers.byURL[e.peer], Key{Relay | Direct, lane}) }
+			session := func() *Session {
+				return e.table.admission.session(e.table.peers.byURL[e.peer], Key{Relay | Direct, lane})
+			}
 			for ; left[lane] > 0 && !x.frozen[0] && session().out.queue.len() < 16; left[lane] -= filePiece {
 				e.post(filePiece, 3_000_000, lane, 0)
 				x.arm(e)

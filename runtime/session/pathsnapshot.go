@@ -2,36 +2,37 @@ package session
 
 import "github.com/hyroute/hyroute/runtime/snapshot"
 
-func (pt *path) snapshot(c *snapshot.Codec) {
+// snapshot writes or reads a path. The format has the fields of both kinds for each path, so one of r and ch is a zero
+// value that the caller discards.
+func (pt *path) snapshot(c *snapshot.Codec, r *relayPath, ch *channelPath) {
 	state := uint8(pt.state)
 	c.Byte(&state)
 	pt.state = pathState(state)
 	for _, v := range []*uint64{
-		&pt.stub, &pt.stepLimit.step, &pt.pausedUntil, &pt.nextPing, &pt.streak, &pt.leaseStart, &pt.silentSince,
-		&pt.doubtSince, &pt.heldSince,
-		&pt.goodSince, &pt.srtt, &pt.failures.fails, &pt.failures.holdUntil, &pt.fullNotices,
+		&ch.stub, &ch.stepLimit.step, &r.pausedUntil, &pt.nextPing, &pt.streak, &pt.leaseStart, &pt.silentSince,
+		&pt.doubtSince, &pt.heldSince, &pt.goodSince, &pt.srtt, &r.failures.fails, &r.failures.holdUntil, &r.fullNotices,
 	} {
 		c.Uint64(v)
 	}
-	c.Int(&pt.stepLimit.bytes)
-	c.Int(&pt.stepLimit.perStep)
+	c.Int(&ch.stepLimit.bytes)
+	c.Int(&ch.stepLimit.perStep)
 	pt.flight.snapshot(c)
 	if c.Since(11) {
-		pt.hedge.snapshot(c)
-		c.Uint64(&pt.returned)
-		c.Uint64(&pt.checkAt)
-		c.Bool(&pt.encrypted)
+		ch.hedge.snapshot(c)
+		c.Uint64(&r.returned)
+		c.Uint64(&r.checkAt)
+		c.Bool(&r.encrypted)
 	}
 	if c.Since(15) {
-		c.Uint64(&pt.largeTries)
-		c.Uint64(&pt.nextLarge)
+		c.Uint64(&ch.largeTries)
+		c.Uint64(&ch.nextLarge)
 	}
 	if c.Since(17) {
 		pt.waiting.snapshot(c)
 	}
 	c.Int(&pt.unanswered)
-	for _, v := range []*bool{&pt.blocked, &pt.smallOK, &pt.largeOK, &pt.failuresCleared, &pt.measured, &pt.pingWanted,
-		&pt.absent} {
+	for _, v := range []*bool{&ch.blocked, &pt.smallOK, &ch.largeOK, &pt.failuresCleared, &pt.measured, &pt.pingWanted,
+		&r.absent} {
 		c.Bool(v)
 	}
 	snapshot.Slice(c, &pt.pings, func(p *ping) {
@@ -48,21 +49,22 @@ func (pt *path) snapshot(c *snapshot.Codec) {
 	})
 }
 
-// snapshotRelayed is snapshot for a path through a relay.
-func (pt *path) snapshotRelayed(c *snapshot.Codec, relays *relayList) {
-	stub := pt.relay.stub
+func (ch *channelPath) snapshot(c *snapshot.Codec) { ch.path.snapshot(c, new(relayPath), ch) }
+
+func (r *relayPath) snapshot(c *snapshot.Codec, relays *relayList) {
+	stub := r.socket.stub
 	c.Uint64(&stub)
-	pt.snapshot(c)
+	r.path.snapshot(c, r, new(channelPath))
 	if c.Reading() {
-		r := relays.find(stub)
-		if r == nil {
+		socket := relays.find(stub)
+		if socket == nil {
 			c.Fail(errReference)
 			return
 		}
-		pt.relay = r
+		r.socket = socket
 	}
 	if c.Since(17) {
-		pt.relay.waiting.snapshotTurn(c, &pt.turn)
+		r.socket.waiting.snapshotTurn(c, &r.turn)
 	}
 }
 
@@ -99,8 +101,8 @@ func (t *Table) snapshotWaiting(c *snapshot.Codec, r *relay) {
 		return
 	}
 	for _, p := range peers {
-		if pt := p.findRelay(r.stub); pt != nil && pt.relay == r {
-			pt.awaitRelay()
+		if relayed := p.findRelay(r.stub); relayed != nil && relayed.socket == r {
+			relayed.awaitRelay()
 		} else {
 			c.Fail(errReference)
 		}

@@ -9,8 +9,8 @@ import (
 type peer struct {
 	id             uint64
 	url            address.Address
-	relays         []*path // the relay of the peer's own domain comes first, once it is known
-	channels       []*path // oldest first
+	relays         []*relayPath   // the relay of the peer's own domain comes first, once it is known
+	channels       []*channelPath // oldest first
 	sessions       []*Session
 	lanes          *laneIndex // nil: all sessions are active
 	lastChunk      uint64     // when a chunk was last sent or received; see chunkMoved
@@ -86,9 +86,8 @@ func (p *peer) markPresent(v *env, why string) {
 		p.setGone(v, false)
 		v.act(&Presence{Peer: p.url, Live: true, Reason: why})
 	}
-	for _, pt := range p.relays {
-		pt.absent = false
-		pt.pausedUntil = 0
+	for _, r := range p.relays {
+		r.markPresent()
 	}
 	for _, s := range p.sessions {
 		s.out.probe.resetTimer()
@@ -150,8 +149,8 @@ func (p *peer) checkAbsence(v *env) (gone bool) {
 
 // reportGone tells the owner that the peer is gone, and stops trusting its data channels.
 func (p *peer) reportGone(v *env) {
-	for _, pt := range p.channels {
-		pt.intoDoubt(v, "no-such-runtime")
+	for _, c := range p.channels {
+		c.path.intoDoubt(v, "no-such-runtime")
 	}
 	v.act(&Presence{Peer: p.url, Reason: "no-such-runtime"})
 }
@@ -159,9 +158,9 @@ func (p *peer) reportGone(v *env) {
 // answerTimeout returns how long to wait for an answer on the peer's data channels, or 0 if none is good or in doubt.
 func (p *peer) answerTimeout(v *env) uint64 {
 	longest := uint64(0)
-	for _, pt := range p.channels {
-		if pt.state == good || pt.state == inDoubt {
-			longest = max(longest, v.numbers.Answer, 2*pt.srtt)
+	for _, c := range p.channels {
+		if c.path.state == good || c.path.state == inDoubt {
+			longest = max(longest, v.numbers.Answer, 2*c.path.srtt)
 		}
 	}
 	return longest
@@ -169,17 +168,16 @@ func (p *peer) answerTimeout(v *env) uint64 {
 
 // askChannels makes each data channel send a PING, even if there is no traffic.
 func (p *peer) askChannels(v *env) {
-	for _, pt := range p.channels {
-		pt.pingWanted = true
-		pt.nextPing = 0
+	for _, c := range p.channels {
+		c.askNow()
 		v.work.touch(p)
 	}
 }
 
 // hasChannel reports whether a data channel is still open.
-func (p *peer) hasChannel(pt *path) bool {
+func (p *peer) hasChannel(c *channelPath) bool {
 	for _, other := range p.channels {
-		if other == pt {
+		if other == c {
 			return true
 		}
 	}
@@ -212,7 +210,7 @@ func (p *peer) choose(v *env, set CarrierSet) pathList {
 	var doubtful *path
 	if set&Direct != 0 {
 		for i := len(p.channels) - 1; i >= 0; i-- {
-			switch pt := p.channels[i]; pt.state {
+			switch pt := &p.channels[i].path; pt.state {
 			case good:
 				if pt.hedging() && set&Relay != 0 {
 					return pathList{pt, p.chooseRelay(v)}
@@ -243,11 +241,11 @@ func (p *peer) sendBareFrames(v *env) {
 		s.sendProbe(v)
 	}
 	// PINGs follow the chunks, so that an answer shows that those chunks got through.
-	for _, pt := range p.relays {
-		pt.pingRelay(v)
+	for _, r := range p.relays {
+		r.ping(v)
 	}
-	for _, pt := range p.channels {
-		pt.ping(v)
+	for _, c := range p.channels {
+		c.ping(v)
 	}
 	for _, s := range p.active() {
 		s.acknowledge(v)
@@ -256,14 +254,14 @@ func (p *peer) sendBareFrames(v *env) {
 
 // prune returns a channel to close, or nil. That is the older of two that have both been good for Numbers.Together, if
 // this side decides.
-func (p *peer) prune(v *env) (surplus *path) {
-	var oldest *path
+func (p *peer) prune(v *env) (surplus *channelPath) {
+	var oldest *channelPath
 	goods := 0
-	for _, pt := range p.channels {
-		if pt.state == good {
+	for _, c := range p.channels {
+		if c.path.state == good {
 			goods++
 			if oldest == nil {
-				oldest = pt
+				oldest = c
 			}
 		}
 	}
@@ -284,11 +282,11 @@ func (p *peer) prune(v *env) (surplus *path) {
 // wake returns the time of the next timer of the peer's paths and sessions, or 0 if there is none.
 func (p *peer) wake(v *env) uint64 {
 	at := p.giveUpAt
-	for _, pt := range p.relays {
-		at = earlier(at, pt.wakeRelay(v))
+	for _, r := range p.relays {
+		at = earlier(at, r.wake(v))
 	}
-	for _, pt := range p.channels {
-		at = earlier(at, pt.wake(v))
+	for _, c := range p.channels {
+		at = earlier(at, c.wake(v))
 	}
 	for _, s := range p.active() {
 		at = earlier(at, s.wake(v))

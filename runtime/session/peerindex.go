@@ -41,9 +41,9 @@ func (x *peerIndex) forgetIfUnused(p *peer) {
 	if len(p.sessions) > 0 || len(p.channels) > 0 {
 		return
 	}
-	for _, pt := range p.relays {
-		pt.relay.waiting.leave(&pt.turn)
-		pt.relay.freeHandle(x.env, p.url)
+	for _, r := range p.relays {
+		r.socket.waiting.leave(&r.turn)
+		r.socket.freeHandle(x.env, p.url)
 	}
 	delete(x.byURL, p.url)
 	x.latest = nil

@@ -21,9 +21,9 @@ func (f *flusher) pump(peers []*peer) []*peer {
 			weight := pt.waiting.len()
 			bytes := pt.sendNext(f.env)
 			if bytes > 0 {
-				r.waiting.sent(&pt.turn, bytes, weight)
+				r.waiting.sent(&pt.relay.turn, bytes, weight)
 			}
-			pt.queueAtRelay(f.env)
+			pt.relay.queueAtRelay(f.env)
 		}
 	}
 	return peers
@@ -35,11 +35,11 @@ func (p *peer) pump(v *env) {
 	for _, s := range p.active() {
 		s.tx.pump(v)
 	}
-	for _, pt := range p.channels {
-		pt.pumpChannel(v)
+	for _, c := range p.channels {
+		c.pump(v)
 	}
-	for _, pt := range p.relays {
-		pt.queueAtRelay(v)
+	for _, r := range p.relays {
+		r.queueAtRelay(v)
 	}
 }
 
@@ -56,16 +56,16 @@ func (tx *transmitter) pump(v *env) {
 }
 
 func (pt *path) isUncontended() bool {
-	return pt.waiting.len() == 0 && (pt.relay == nil || pt.relay.waiting.len() == 0)
+	return pt.waiting.len() == 0 && (pt.channel != nil || pt.relay.socket.waiting.len() == 0)
 }
 
-func (pt *path) pumpChannel(v *env) {
-	for !pt.blocked && pt.nextAdmitted(v) != nil {
-		if !pt.stepLimit.left(v) {
-			v.work.park(pt.peer)
+func (c *channelPath) pump(v *env) {
+	for !c.blocked && c.path.nextAdmitted(v) != nil {
+		if !c.stepLimit.left(v) {
+			v.work.park(c.path.peer)
 			return
 		}
-		pt.sendNext(v)
+		c.path.sendNext(v)
 	}
 }
 
@@ -135,24 +135,24 @@ func (cur *cursor) leave() {
 
 // queueAtRelay updates the path's place among those that wait for its relay. The path gets a share for each waiting
 // session, so that lanes and peers count alike.
-func (pt *path) queueAtRelay(v *env) {
-	q := &pt.relay.waiting
-	if pt.waiting.backlogs == 0 {
-		q.leave(&pt.turn)
+func (r *relayPath) queueAtRelay(v *env) {
+	q := &r.socket.waiting
+	if r.path.waiting.backlogs == 0 {
+		q.leave(&r.turn)
 		return
 	}
-	x := pt.nextAdmitted(v)
-	if x == nil || v.now < pt.pausedUntil {
-		q.pause(&pt.turn)
+	x := r.path.nextAdmitted(v)
+	if x == nil || v.now < r.pausedUntil {
+		q.pause(&r.turn)
 		return
 	}
-	q.wait(&pt.turn, demand{bytes: x.bytes(), weight: pt.waiting.len(), rank: x.rank})
+	q.wait(&r.turn, demand{bytes: x.bytes(), weight: r.path.waiting.len(), rank: x.rank})
 }
 
 // awaitRelay makes pump visit the peer once the relay has room, even if the peer has no chunks to send.
-func (pt *path) awaitRelay() {
-	if !pt.turn.waits() {
-		pt.relay.waiting.wait(&pt.turn, demand{weight: 1, rank: quietRank})
+func (r *relayPath) awaitRelay() {
+	if !r.turn.waits() {
+		r.socket.waiting.wait(&r.turn, demand{weight: 1, rank: quietRank})
 	}
 }
 
@@ -173,7 +173,7 @@ func (tx *transmitter) unsent(v *env, cur *cursor) int {
 
 // isHeld reports whether a login or the relay's grant keeps this session off the path, while others may use it.
 func (tx *transmitter) isHeld(v *env, pt *path) bool {
-	loggingIn := pt.relay != nil && pt.relay.loggingIn
+	loggingIn := pt.relay != nil && pt.relay.socket.loggingIn
 	return loggingIn && tx.out.unseenCost+tx.out.unnumbered() > 4*congestion.SmallMessage || tx.bulk.holds(v, pt)
 }
 
@@ -184,7 +184,7 @@ func (pt *path) admits(v *env, s *Session) bool {
 		return true
 	}
 	most := f.limit(v)
-	if pt.relay == nil && pt.state == inDoubt || pt.hedging() && s.tx.use.hedged() && s.tx.use[1].open() {
+	if pt.channel != nil && pt.state == inDoubt || pt.hedging() && s.tx.use.hedged() && s.tx.use[1].open() {
 		most = v.numbers.Frame // the relay carries the data too; keep the queue short for the PING
 	}
 	// If no acknowledgement is awaited, none would make room.

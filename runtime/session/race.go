@@ -75,14 +75,14 @@ func (m *meter) settled() bool { return m.flat >= 2 }
 
 // racePaths returns the good channel and the relay with a grant that may race, or neither.
 func (p *peer) racePaths() (channel, relay *path) {
-	for _, pt := range p.relays {
-		if relay == nil && pt.relay.grant.rate != 0 && pt.open() && pt.state == good {
-			relay = pt
+	for _, r := range p.relays {
+		if relay == nil && r.socket.grant.rate != 0 && r.path.open() && r.path.state == good {
+			relay = &r.path
 		}
 	}
-	for _, pt := range p.channels {
-		if pt.state == good {
-			channel = pt
+	for _, c := range p.channels {
+		if c.path.state == good {
+			channel = &c.path
 		}
 	}
 	if channel == nil || relay == nil {
@@ -105,10 +105,10 @@ func (p *peer) comparePaths(v *env) {
 	switch {
 	case relay == nil:
 		r.busy = false
-	case r != nil && r.channel == channel.stub && r.relay == relay.relay.stub:
+	case r != nil && r.channel == channel.channel.stub && r.relay == relay.relay.socket.stub:
 		r.update(v, channel, relay, backlog)
 	case backlog:
-		p.race = &race{channel: channel.stub, relay: relay.relay.stub}
+		p.race = &race{channel: channel.channel.stub, relay: relay.relay.socket.stub}
 		p.race.watch(channel)
 		p.race.update(v, channel, relay, backlog)
 	case r != nil:
@@ -140,7 +140,7 @@ func (r *race) update(v *env, channel, relay *path, backlog bool) {
 		return
 	}
 	switch roundOver := r.elapsed >= r.roundLength(channel, relay); {
-	case (r.running || r.won) && !relay.encrypted:
+	case (r.running || r.won) && !relay.relay.encrypted:
 		r.until = 0 // the host may only be changing keys
 		r.watch(channel)
 	case r.running:
@@ -152,7 +152,7 @@ func (r *race) update(v *env, channel, relay *path, backlog bool) {
 			r.relayed.endRound(relay, r.elapsed)
 			r.elapsed = 0
 		}
-		if r.relayed.recent < r.direct.overall() || v.now < relay.pausedUntil || v.now >= r.until {
+		if r.relayed.recent < r.direct.overall() || v.now < relay.relay.pausedUntil || v.now >= r.until {
 			r.direct.start(channel)
 			r.start(relay)
 		}
@@ -175,7 +175,7 @@ func (r *race) roundLength(channel, relay *path) uint64 {
 
 // outOfReach reports whether the channel is so fast that the relay need not be tried.
 func (r *race) outOfReach(relay *path) bool {
-	return r.direct.last >= fastEnough || 2000*r.direct.rate() > relay.relay.grant.rate
+	return r.direct.last >= fastEnough || 2000*r.direct.rate() > relay.relay.socket.grant.rate
 }
 
 // consider starts a race if one is worthwhile and the relay would not compete with the channel for one link.
@@ -183,7 +183,7 @@ func (r *race) consider(v *env, channel, relay *path) {
 	switch {
 	case v.now < r.until || r.outOfReach(relay):
 		r.sharing = newSharingTest(r.pause > 0)
-	case r.sharing.remaining >= maxSharingPings || r.sharing.remaining == 0 && !relay.encrypted:
+	case r.sharing.remaining >= maxSharingPings || r.sharing.remaining == 0 && !relay.relay.encrypted:
 		r.lose(v, channel)
 	case r.sharing.remaining > 0:
 		r.sharing.probe(v, relay)

@@ -177,7 +177,7 @@ func (in *receiveHalf) bufferChunk(v *env, pt *path, n uint64, ch *frame.Chunk, 
 	if in.pendingCost+in.open.size+len(in.flows.undo)*chunkCost > limit {
 		return // the peer exceeds the window
 	}
-	in.buffer.put(in.rseen, n, ch, pt.relay == nil)
+	in.buffer.put(in.rseen, n, ch, pt.channel != nil)
 	in.bufferCost += cost
 	if ch.Length > 0 {
 		a := v.pooled.hold.Lend()

@@ -61,28 +61,15 @@ func (t *Table) RelayOpened(stub uint64) {
 	oldOut := r.out
 	r.forgetHandles()
 	for _, p := range t.peers.behind(stub) {
-		pt := p.findRelay(stub)
+		relayed := p.findRelay(stub)
 		// The node reports that a peer has left only on a socket that has defined a handle for that peer. A PING
 		// defines the handle again. The PING also finds out whether the peer left, or returned, while the old socket
 		// was losing messages.
-		if _, watched := oldOut[p.url]; pt.checkAt != 0 || watched && (!p.gone || t.now < p.absentSince+recentWindow) {
-			pt.checkAt = max(t.now, 1) // 0 would mean that no PING is needed
+		_, watched := oldOut[p.url]
+		if relayed.checkAt != 0 || watched && (!p.gone || t.now < p.absentSince+recentWindow) {
+			relayed.scheduleCheck(t.now)
 		}
-		pt.pings = nil
-		pt.pausedUntil = 0
-		pt.absent = false
-		pt.encrypted = false
-		pt.state = good
-		pt.leaseStart = t.now
-		pt.unanswered = 0
-		pt.silentSince = 0
-		pt.flight.restart()
-		for _, s := range p.sessions {
-			s.tx.lostBy(&t.env, pt)
-			if best := p.choose(&t.env, s.key.Set)[0]; best != nil && best.relay != nil {
-				s.suspectRestart() // without a socket, the node could not report that the peer left
-			}
-		}
+		relayed.reopened(&t.env)
 		p.pathReason = "node-back"
 		t.work.touch(p)
 	}
@@ -101,10 +88,10 @@ const (
 func (t *Table) PostponeChecks(stub, wait uint64) {
 	count := 0
 	for _, p := range t.peers.behind(stub) {
-		if pt := p.findRelay(stub); pt.checkAt != 0 {
+		if r := p.findRelay(stub); r.checkAt != 0 {
 			count++
 			delay := wait + checkGap*uint64(max(count-promptChecks, 0))
-			pt.checkAt = max(t.now+delay, 1)
+			r.scheduleCheck(t.now + delay)
 		}
 	}
 }
@@ -130,12 +117,9 @@ func (t *Table) RelayGone(stub uint64) {
 
 // Blocked reports that the write buffer of a relay or a data channel is full, or that it has room again.
 func (t *Table) Blocked(stub uint64, blocked bool) {
-	if pt := t.channels.byStub[stub]; pt != nil {
-		pt.blocked = blocked
-		if blocked {
-			pt.stepLimit.blocked(&t.env, t.numbers.Frame)
-		}
-		t.work.schedule(pt.peer)
+	if c := t.channels.byStub[stub]; c != nil {
+		c.setBlocked(&t.env, blocked)
+		t.work.schedule(c.path.peer)
 		return
 	}
 	r := t.relays.find(stub)
@@ -150,84 +134,6 @@ func (t *Table) Blocked(stub uint64, blocked bool) {
 
 // resumable reports whether peers are waiting for the relay and only its allowance can hold them back.
 func (r *relay) resumable() bool { return r.waiting.len() > 0 && r.live && !r.blocked }
-
-// addressee returns the peer that an outgoing handle stands for, or nil.
-func (t *Table) addressee(stub, handle uint64) *peer {
-	r := t.relays.find(stub)
-	if r == nil || handle >= uint64(len(r.named)) {
-		return nil
-	}
-	return t.peers.byURL[r.named[handle]]
-}
-
-// Notice processes a NOTICE about the peer that an outgoing handle stands for. reason is one of the frame.Notice
-// constants, most of which mean that a frame was not forwarded.
-func (t *Table) Notice(stub, handle, reason uint64) {
-	if reason == frame.NoticeHandles {
-		t.grantHandles(stub, handle)
-		return
-	}
-	p := t.addressee(stub, handle)
-	if p == nil {
-		return
-	}
-	t.work.touch(p)
-	switch reason {
-	case frame.NoticeNoSessions:
-		for _, s := range p.sessions {
-			s.abandon(&t.env, Legacy)
-		}
-	case frame.NoticeForbidden, frame.NoticeNotEncrypted:
-		outcome := PeerForbidden
-		if reason == frame.NoticeNotEncrypted {
-			outcome = NotEncrypted
-		}
-		if pt := p.findRelay(stub); pt != nil {
-			pt.forbidden(&t.env, outcome)
-		}
-	case frame.NoticeResend:
-		if pt := p.findRelay(stub); pt != nil {
-			pt.resend(&t.env)
-		}
-	case frame.NoticeEncrypted:
-		if pt := p.findRelay(stub); pt != nil {
-			pt.encrypted = true
-		}
-	case frame.NoticeQueued:
-		if pt := p.findRelay(stub); pt != nil {
-			pt.flight.queued(&t.env)
-		}
-	case frame.NoticeNoRuntime, frame.NoticeFull:
-		pt := p.findRelay(stub)
-		if pt == nil {
-			return
-		}
-		pause := t.numbers.MinRTO
-		for _, s := range p.sessions {
-			pause = max(pause, s.tx.rtoLength(&t.env))
-			s.tx.rewind(pt)
-			s.out.probe.mayBeLost(&t.env)
-		}
-		if reason == frame.NoticeNoRuntime {
-			pt.markAbsent(&t.env)
-			pt.flight.restart()
-		} else {
-			p.markPresent(&t.env, "heard")
-			// The node's queue is short, so it drains quickly if the peer is reading at all.
-			pause = min(t.numbers.FullPause<<min(pt.fullNotices, 16), pause)
-		}
-		pt.flight.loseAll()
-		pt.returned = pt.flight.sentBytes
-		if pt.pausedUntil > t.now {
-			return // already paused: this NOTICE is about another frame of the same burst
-		}
-		pt.pausedUntil = t.now + pause
-		if reason == frame.NoticeFull {
-			pt.fullNotices++
-			pt.flight.overflowed(&t.env)
-		}
-	}
-}
 
 func (r *relay) snapshot(c *snapshot.Codec) {
 	c.Uint64(&r.stub)

@@ -39,8 +39,8 @@ func (v *env) skipRunIDs() {
 }
 
 func (p *peer) restored() {
-	for _, pt := range p.relays {
-		pt.initRelay(p, pt.relay)
+	for _, r := range p.relays {
+		r.init(p, r.socket)
 	}
 	p.channels = nil
 	p.race = nil

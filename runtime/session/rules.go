@@ -78,7 +78,7 @@ func (s *Session) receive(v *env, pt *path, h *frame.Header, number uint64, size
 		}
 		answer := bareFrame{pong: h.Ping, pad: pad}
 		// A peer that has replaced its socket sends a PING. Asking back finds the loss even without the node's notice.
-		if h.Pong == 0 && pt.mayHaveLostNotice(v) {
+		if h.Pong == 0 && pt.relay != nil && pt.relay.mayHaveLostNotice(v) {
 			answer.ping = pt.newPing(v, false)
 		}
 		s.transmitBare(v, pt, answer)

@@ -268,8 +268,7 @@ func (f *flowTable) snapshot(c *snapshot.Codec) {
 // snapshotPaths writes or reads the session's references to paths. A reference is a position, counted from 1 through
 // the peer's relays and then its channels; 0 is nil.
 func (tx *transmitter) snapshotPaths(c *snapshot.Codec) {
-	relays := tx.session.peer.relays
-	all := append(relays[:len(relays):len(relays)], tx.session.peer.channels...)
+	all := tx.session.peer.appendPaths(make([]*path, 0, 4))
 	each := func(k **path) {
 		place := uint64(0)
 		for i, x := range all {
@@ -305,6 +304,17 @@ func (tx *transmitter) snapshotPaths(c *snapshot.Codec) {
 		each(&tx.lastRelay)
 		tx.bulk.snapshot(c, tx.session.peer)
 	}
+}
+
+// appendPaths appends the peer's relays and then its channels.
+func (p *peer) appendPaths(all []*path) []*path {
+	for _, r := range p.relays {
+		all = append(all, &r.path)
+	}
+	for _, c := range p.channels {
+		all = append(all, &c.path)
+	}
+	return all
 }
 
 func (in *receiveHalf) snapshot(c *snapshot.Codec, v *env) {

@@ -25,15 +25,15 @@ func newSharingTest(lost bool) sharingTest {
 }
 
 func (s *sharingTest) probe(v *env, relay *path) {
-	if v.now >= s.next && !relay.relay.blocked {
+	if v.now >= s.next && !relay.relay.socket.blocked {
 		s.nonce = relay.newPing(v, false)
-		s.next = max(v.now+v.numbers.Lease, relay.pausedUntil)
+		s.next = max(v.now+v.numbers.Lease, relay.relay.pausedUntil)
 		relay.transmitPing(v, s.nonce, 0)
 	}
 }
 
 func (s *sharingTest) answered(v *env, pt *path, p ping) {
-	if pt.relay == nil || p.nonce != s.nonce || s.remaining == 0 {
+	if pt.channel != nil || p.nonce != s.nonce || s.remaining == 0 {
 		return
 	}
 	s.next = p.at + sharingPause

@@ -46,7 +46,7 @@ func (t *Table) AnswerProgress(url address.Address) (at uint64) {
 // socketProgress returns when this runtime's socket or the peer's last moved a backlog, if the session uses those.
 func (s *Session) socketProgress(v *env) uint64 {
 	pt := s.tx.use[0]
-	if pt == nil || pt.relay == nil || s.peer.absent {
+	if pt == nil || pt.channel != nil || s.peer.absent {
 		return 0
 	}
 	return max(v.socketMovedAt, s.tx.use.peerProgress())

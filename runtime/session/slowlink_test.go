@@ -84,7 +84,7 @@ func TestFramesThatWaitAtTheNodeShrinkTheFlight(t *testing.T) {
 		m.after(1, func() {
 			sender.table.Advance(m.now)
 			sender.table.Notice(modelRelay, 1, frame.NoticeQueued)
-			most = max(most, sender.table.addressee(modelRelay, 1).findRelay(modelRelay).flight.inFlight())
+			most = max(most, sender.table.addressee(modelRelay, 1).findRelay(modelRelay).path.flight.inFlight())
 			sender.run()
 			m.arm(sender)
 		})

@@ -88,23 +88,23 @@ func (t *Table) snapshotPeer(c *snapshot.Codec, p *peer) {
 	if c.Since(11) {
 		p.snapshotRace(c)
 	}
-	snapshot.Slice(c, &p.relays, func(k **path) {
+	snapshot.Slice(c, &p.relays, func(k **relayPath) {
 		if c.Reading() {
-			*k = new(path)
-			(*k).initRelay(p, &relay{})
+			*k = new(relayPath)
+			(*k).init(p, &relay{})
 		}
-		(*k).snapshotRelayed(c, &t.relays)
+		(*k).snapshot(c, &t.relays)
 	})
-	snapshot.Slice(c, &p.channels, func(k **path) {
+	snapshot.Slice(c, &p.channels, func(k **channelPath) {
 		if c.Reading() {
-			*k = &path{peer: p}
+			*k = newChannelPath(p, 0)
 		}
 		(*k).snapshot(c)
 	})
 	if c.Reading() {
 		t.peers.put(p)
-		for _, pt := range p.channels {
-			t.channels.put(pt)
+		for _, ch := range p.channels {
+			t.channels.put(ch)
 		}
 		t.flusher.addWake(p)
 	}

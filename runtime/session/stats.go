@@ -35,11 +35,8 @@ func (s *Session) stats(v *env) Stats {
 	}
 	if pt := s.tx.preferred(v); pt != nil {
 		x.RTT = pt.srtt
-		x.Stub = pt.stub
-		x.Direct = pt.relay == nil
-		if pt.relay != nil {
-			x.Stub = pt.relay.stub
-		}
+		x.Stub = pt.stub()
+		x.Direct = pt.channel != nil
 	}
 	return x
 }

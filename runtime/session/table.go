@@ -53,7 +53,7 @@ func New(self address.Address, wall uint64, source *random.Source, numbers Numbe
 	v.leftLongAgo = t.peers.leftLongAgo
 	t.peers = peerIndex{env: v, byURL: map[address.Address]*peer{}}
 	t.sessions = sessionIndex{env: v, peers: &t.peers}
-	t.channels = channelIndex{env: v, byStub: map[uint64]*path{}}
+	t.channels = channelIndex{env: v, byStub: map[uint64]*channelPath{}}
 	t.sweeper = sweeper{env: v, peers: &t.peers, sessions: &t.sessions}
 	t.admission = admission{env: v, peers: &t.peers, sessions: &t.sessions, sweeper: &t.sweeper}
 	t.departures = departureQueue{env: v, sessions: &t.sessions}
@@ -101,12 +101,12 @@ func (t *Table) Advance(now uint64) {
 	}
 	t.flusher.forgetWake()
 	for _, p := range t.peers.inOrder() {
-		for _, pt := range p.channels {
-			pt.wokenLate(&t.env)
+		for _, c := range p.channels {
+			c.path.wokenLate(&t.env)
 		}
-		for _, pt := range p.relays {
-			if pt.healthChecked() {
-				pt.wokenLate(&t.env)
+		for _, r := range p.relays {
+			if r.path.healthChecked() {
+				r.path.wokenLate(&t.env)
 			}
 		}
 		t.work.touch(p)
@@ -130,12 +130,12 @@ func (t *Table) Post(url address.Address, key Key, stub uint64, m Message) (reas
 // which becomes its first relay.
 func (t *Table) peer(url address.Address, home uint64) *peer {
 	p := t.peers.findOrAdd(url)
-	pt := p.relayBy(&t.env, t.relays.findOrAdd(home))
-	if p.relays[0] != pt {
+	r := p.relayBy(&t.env, t.relays.findOrAdd(home))
+	if p.relays[0] != r {
 		for i := len(p.relays) - 1; i > 0; i-- {
-			if p.relays[i] == pt {
+			if p.relays[i] == r {
 				p.relays[i] = p.relays[i-1]
-				p.relays[i-1] = pt
+				p.relays[i-1] = r
 			}
 		}
 	}
@@ -169,8 +169,8 @@ func (t *Table) FrameReceived(stub, handle, number uint64, head []byte, size int
 // source returns the peer and the path that a frame came from, or nil if the stub or handle is unknown.
 func (t *Table) source(stub, handle uint64) (*peer, *path) {
 	if handle == 0 {
-		if pt := t.channels.byStub[stub]; pt != nil {
-			return pt.peer, pt
+		if c := t.channels.byStub[stub]; c != nil {
+			return c.path.peer, &c.path
 		}
 		return nil, nil
 	}
@@ -180,7 +180,7 @@ func (t *Table) source(stub, handle uint64) (*peer, *path) {
 	}
 	url := r.in[handle]
 	p := t.peers.findOrAdd(url)
-	return p, p.relayBy(&t.env, r)
+	return p, &p.relayBy(&t.env, r).path
 }
 
 // Taken reports that listeners have handled these messages. Receipts of a stream that was replaced are ignored.

@@ -97,7 +97,7 @@ func (tx *transmitter) sendChunks(v *env, pt *path) int {
 		tx.bulk.sent(v, pt, size, timed)
 	}
 	if pt.relay != nil && s.peer.absent {
-		pt.pausedUntil = v.now + tx.rtoLength(v) // one frame is enough to find out whether the peer is back
+		pt.relay.pause(v, tx.rtoLength(v)) // one frame is enough to find out whether the peer is back
 	}
 	return int(size)
 }
@@ -157,11 +157,9 @@ func (s *Session) transmit(v *env, pt *path, h *frame.Header, pad int, parts []P
 	if a == nil {
 		a = v.pooled.transmit.Add(new(Transmit))
 	}
-	*a = Transmit{Stub: pt.stub, Head: head, Pad: pad, Parts: parts}
+	*a = Transmit{Stub: pt.stub(), Head: head, Pad: pad, Parts: parts}
 	if pt.relay != nil {
-		a.Stub = pt.relay.stub
-		a.Handle = pt.relay.handle(v, s.peer.url)
-		pt.checkAt = 0
+		a.Handle = pt.relay.namePeer(v)
 	}
 	v.act(a)
 	size := len(head) + pad

@@ -87,19 +87,12 @@ func (tx *transmitter) choosePaths(v *env) {
 			tx.rewind(pt)
 			tx.inquireNow(v)
 			if pt.relay != nil && pt.state == good {
-				pt.leaseStart = max(pt.leaseStart, v.now) // renew the lease: an unused relay gets no PINGs
+				pt.relay.renewLease(v) // an unused relay gets no PINGs
 			}
 		}
 	}
-	if use[0] != tx.use[0] && use[0] != nil {
-		direct := use[0].relay == nil
-		stub := use[0].stub
-		if !direct {
-			stub = use[0].relay.stub
-		}
-		if tx.use[0] != nil {
-			v.act(&Preferred{Session: s.id, Peer: s.peer.url, Stub: stub, Direct: direct, Reason: why})
-		}
+	if pt := use[0]; pt != tx.use[0] && pt != nil && tx.use[0] != nil {
+		v.act(&Preferred{Session: s.id, Peer: s.peer.url, Stub: pt.stub(), Direct: pt.channel != nil, Reason: why})
 	}
 	tx.use = use
 }
@@ -115,20 +108,18 @@ func (t *Table) Path(url address.Address, key Key) (stub uint64, direct, known b
 	if pt == nil {
 		return 0, false, false
 	}
-	if pt.relay != nil {
-		return pt.relay.stub, false, true
-	}
-	return pt.stub, true, true
+	return pt.stub(), pt.channel != nil, true
 }
 
 // seenAdvanced confirms the frames that the peer has seen, and restarts the retransmission timeout.
 func (tx *transmitter) seenAdvanced(v *env) {
 	for _, cur := range tx.cursors {
 		pt := cur.path
-		pt.fullNotices = 0
 		confirmed := pt.confirmSeen(v, tx.session, tx.out.seen)
-		if confirmed {
-			pt.hedge.backoff = 0
+		if pt.relay != nil {
+			pt.relay.seenAdvanced()
+		} else if confirmed {
+			pt.channel.frameConfirmed()
 		}
 	}
 	tx.rto = 0
@@ -164,7 +155,7 @@ func (tx *transmitter) timeOut(v *env) {
 	// The peer may have lost the state that a short frame's tag refers to, and could then not identify the session.
 	tx.session.handshake.requireHello()
 	for _, pt := range tx.use {
-		if pt == nil || pt.relay == nil && !pt.peer.hasChannel(pt) {
+		if pt == nil || pt.channel != nil && !pt.peer.hasChannel(pt.channel) {
 			continue // no path, or a data channel that has closed since the paths were chosen
 		}
 		if pt.relay != nil && tx.use[1] == nil {
