@@ -58,15 +58,15 @@ func (b *bulk) choose(p *peer, usual pathList) (use pathList, why string) {
 	wasMoved := b.moved
 	use = usual
 	channel, relay := p.racePaths()
-	b.paced = b.until != 0 && (r.running || r.won) && relay != nil && relay.relay.encrypted
+	b.paced = b.until != 0 && (r.running || r.won) && relay != nil && relay.encrypted
 	b.moved = b.paced && r.won
 	switch {
 	case b.moved && r.running:
-		use = pathList{relay, channel}
+		use = pathList{&relay.path, &channel.path}
 	case b.moved:
-		use = pathList{relay}
+		use = pathList{&relay.path}
 	case b.paced:
-		use = pathList{channel, relay}
+		use = pathList{&channel.path, &relay.path}
 	}
 	switch {
 	case b.moved:
@@ -121,7 +121,7 @@ func (t *Table) FasterRelay(url address.Address) uint64 {
 // preferred returns the session's preferred path, taking the race into account, or nil.
 func (tx *transmitter) preferred(v *env) *path {
 	if _, relay := tx.session.peer.racePaths(); tx.bulk.moved && relay != nil {
-		return relay
+		return &relay.path
 	}
 	return tx.session.peer.choose(v, tx.session.key.Set)[0]
 }

@@ -104,24 +104,26 @@ func (c *channelPath) askNow() {
 
 // pingDue returns when the next PING is due, or 0 if none is needed.
 func (c *channelPath) pingDue(v *env) uint64 {
-	if c.path.state != unvalidated && !c.path.pingWanted && !c.path.peer.hasTraffic(v) {
+	pt := &c.path
+	if pt.state != unvalidated && !pt.pingWanted && !pt.peer.hasTraffic(v) {
 		return 0
 	}
-	if c.path.allAnswered() && c.path.flight.awaitsRoom(v) {
+	if pt.allAnswered() && pt.flight.awaitsRoom(v) {
 		return v.now
 	}
-	return max(c.path.nextPing, v.now)
+	return max(pt.nextPing, v.now)
 }
 
 // ping sends a PING if one is due. A channel that is not good gets large PINGs once a small one was answered, until a
 // large one is answered too. A new channel gets a small and a large PING together.
 func (c *channelPath) ping(v *env) {
+	pt := &c.path
 	due := c.pingDue(v)
 	if due == 0 || due > v.now {
 		return
 	}
-	begins := c.path.state == unvalidated && !c.path.measured && c.path.unanswered == 0
-	large := c.path.state != good && c.path.smallOK && !c.largeOK
+	begins := pt.state == unvalidated && !pt.measured && pt.unanswered == 0
+	large := pt.state != good && pt.smallOK && !c.largeOK
 	if large && v.now < c.nextLarge {
 		c.skipPing(v)
 		return
@@ -135,12 +137,13 @@ func (c *channelPath) ping(v *env) {
 // skipPing counts a large PING as unanswered without sending it. On a link that is too slow to answer one in time, one
 // in each interval would leave no room for the relay's traffic.
 func (c *channelPath) skipPing(v *env) {
-	c.path.nextPing = v.now + v.numbers.Ping
-	c.path.pingWanted = false
-	if c.path.unanswered == 0 {
-		c.path.silentSince = v.now
+	pt := &c.path
+	pt.nextPing = v.now + v.numbers.Ping
+	pt.pingWanted = false
+	if pt.unanswered == 0 {
+		pt.silentSince = v.now
 	}
-	c.path.unanswered++
+	pt.unanswered++
 }
 
 func (c *channelPath) sendPing(v *env, large bool) {

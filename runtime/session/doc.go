@@ -12,6 +12,10 @@
 //   - The receiveHalf turns the peer's chunks back into messages, and acknowledges them (receive.go).
 //   - The transmitter puts chunks on paths, and repeats lost ones (transmitter.go).
 //
+// A path has what both kinds share. It is a field of a relayPath or of a channelPath, which has the rest.
+//
+// Peers, paths and sessions never get the Table. They get an env (env.go), which does not lead to the table's indexes.
+//
 // To follow a message, read Session.post, transmitter.sendChunks and Session.receive.
 //
 // A Table is a deterministic state machine without I/O, clock, goroutines or locks. Its owner, runtime/engine, must not

@@ -22,7 +22,8 @@ func (t *Table) RelayGranted(stub, rate uint64) {
 	}
 	for _, p := range t.peers.behind(stub) {
 		if r.grant.rate == 0 {
-			p.findRelay(stub).forgetBaseDelay() // races compare with the base delay, which may date from another network
+			// Races compare with the base delay, which may date from another network.
+			p.findRelay(stub).forgetBaseDelay()
 		}
 		t.work.touch(p)
 	}

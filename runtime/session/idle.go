@@ -8,23 +8,6 @@ const sweepEvery = 3600_000
 // position is kept for Numbers.Forget, because the peer may be offline with messages in its store.
 const shrinkAfter = 24 * 3600_000
 
-// longestGap is the most, in ms, that the time between two steps adds to the age of a session. A longer gap may be a
-// step of the wall clock, which hosts cannot tell from sleep. The peer then takes the session for fresh and sends
-// without a restart probe, so dropping the session would lose those messages.
-const longestGap = shrinkAfter / 2
-
-// discountGap applies longestGap before the clock advances to now.
-func (x *sessionIndex) discountGap(now uint64) {
-	if now <= x.now+longestGap {
-		return
-	}
-	excess := now - x.now - longestGap
-	x.discounted += excess
-	for _, s := range x.byID.Values() {
-		s.lastUse += excess
-	}
-}
-
 // sweeper drops the sessions that have long been unused.
 type sweeper struct {
 	*env
@@ -116,41 +99,4 @@ func (s *Session) longUnused(v *env) bool {
 		keep = min(keep, shrinkAfter) // the peer never answered
 	}
 	return v.now >= s.lastUse+keep && !s.awaited() && !s.carriesPings()
-}
-
-// dropPartial frees incomplete messages. The session continues as after a restore, so the peer sends them again.
-func (s *Session) dropPartial(v *env) {
-	if s.in.open.begun || s.in.buffer.count > 0 {
-		s.in.continueAfter(v, s.in.rinc, s.in.handedOver())
-		s.restoreSending(v)
-		v.work.touch(s.peer)
-	}
-}
-
-// partialBytes returns the size of the incomplete messages held for the peer.
-func (p *peer) partialBytes() (n int) {
-	for _, s := range p.sessions {
-		n += s.in.open.size + s.in.bufferCost
-	}
-	return n
-}
-
-// limitPartial is called when p has left. It frees the incomplete messages from p if those from all departed peers
-// exceed Numbers.Largest. That allowance lets a transfer resume after a reconnect, and keeps senders that never return
-// from filling the memory.
-func (x *peerIndex) limitPartial(p *peer) {
-	if p.partialBytes() == 0 {
-		return
-	}
-	total := 0
-	for _, other := range x.byURL {
-		if other.gone {
-			total += other.partialBytes()
-		}
-	}
-	if total > x.numbers.Largest {
-		for _, s := range p.sessions {
-			s.dropPartial(x.env)
-		}
-	}
 }

@@ -88,18 +88,19 @@ func (r *relayPath) seenAdvanced() { r.fullNotices = 0 }
 // markAbsent records that this relay's node has reported the peer absent. The peer counts as absent once all open
 // relays have done so.
 func (r *relayPath) markAbsent(v *env) {
+	pt := &r.path
 	r.absent = true
-	if r.path.healthChecked() {
-		r.path.holdDown(v)
+	if pt.healthChecked() {
+		pt.holdDown(v)
 	}
-	for _, other := range r.path.peer.relays {
+	for _, other := range pt.peer.relays {
 		if other.path.open() && !other.absent {
 			return
 		}
 	}
-	r.path.peer.absent = true
-	r.path.peer.leftNode = true
-	for _, s := range r.path.peer.sessions {
+	pt.peer.absent = true
+	pt.peer.leftNode = true
+	for _, s := range pt.peer.sessions {
 		s.suspectRestart()
 	}
 }
@@ -112,15 +113,16 @@ func (r *relayPath) markPresent() {
 
 // resend repeats at once the chunks and acknowledgements that were lost because an encryption key was missing.
 func (r *relayPath) resend(v *env) {
-	r.path.pings = nil
+	pt := &r.path
+	pt.pings = nil
 	r.pausedUntil = 0
-	r.path.unanswered = 0
-	r.path.silentSince = 0
+	pt.unanswered = 0
+	pt.silentSince = 0
 	r.encrypted = false
-	r.path.flight.loseAll()
-	r.returned = r.path.flight.sentBytes
-	for _, s := range r.path.peer.sessions {
-		s.tx.lostBy(v, &r.path)
+	pt.flight.loseAll()
+	r.returned = pt.flight.sentBytes
+	for _, s := range pt.peer.sessions {
+		s.tx.lostBy(v, pt)
 		if s.handshake.pinc != 0 {
 			s.in.ack.dueBy(v.now)
 		}
@@ -130,14 +132,15 @@ func (r *relayPath) resend(v *env) {
 // forbidden notes that a relay may not be used to reach the peer. Sessions without another path give up their
 // messages. The relay is tried again after a pause, because the node's rules or the peer may change.
 func (r *relayPath) forbidden(v *env, outcome Outcome) {
+	pt := &r.path
 	r.encrypted = r.encrypted && outcome != NotEncrypted
-	r.path.flight.loseAll()
-	r.returned = r.path.flight.sentBytes
+	pt.flight.loseAll()
+	r.returned = pt.flight.sentBytes
 	if r.pausedUntil <= v.now {
 		r.pause(v, v.numbers.MinRTO)
 	}
-	for _, s := range r.path.peer.sessions {
-		s.tx.rewind(&r.path)
+	for _, s := range pt.peer.sessions {
+		s.tx.rewind(pt)
 		s.out.probe.mayBeLost(v)
 		// Once the node has returned all frames of a new stream, its messages are certainly not delivered.
 		moreToCome := !s.handshake.knows && s.out.probe.frames > 0 && s.tx.rto == 0

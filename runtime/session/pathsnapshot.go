@@ -10,7 +10,8 @@ func (pt *path) snapshot(c *snapshot.Codec, r *relayPath, ch *channelPath) {
 	pt.state = pathState(state)
 	for _, v := range []*uint64{
 		&ch.stub, &ch.stepLimit.step, &r.pausedUntil, &pt.nextPing, &pt.streak, &pt.leaseStart, &pt.silentSince,
-		&pt.doubtSince, &pt.heldSince, &pt.goodSince, &pt.srtt, &r.failures.fails, &r.failures.holdUntil, &r.fullNotices,
+		&pt.doubtSince, &pt.heldSince, &pt.goodSince, &pt.srtt, &r.failures.fails, &r.failures.holdUntil,
+		&r.fullNotices,
 	} {
 		c.Uint64(v)
 	}
@@ -51,12 +52,13 @@ func (pt *path) snapshot(c *snapshot.Codec, r *relayPath, ch *channelPath) {
 
 func (ch *channelPath) snapshot(c *snapshot.Codec) { ch.path.snapshot(c, new(relayPath), ch) }
 
-func (r *relayPath) snapshot(c *snapshot.Codec, relays *relayList) {
+// snapshot writes or reads the path. findSocket resolves the stub that it has read.
+func (r *relayPath) snapshot(c *snapshot.Codec, findSocket func(stub uint64) *relay) {
 	stub := r.socket.stub
 	c.Uint64(&stub)
 	r.path.snapshot(c, r, new(channelPath))
 	if c.Reading() {
-		socket := relays.find(stub)
+		socket := findSocket(stub)
 		if socket == nil {
 			c.Fail(errReference)
 			return

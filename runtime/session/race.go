@@ -74,15 +74,15 @@ func (m *meter) overall() uint64 { return m.bytes / max(m.time, 1) }
 func (m *meter) settled() bool { return m.flat >= 2 }
 
 // racePaths returns the good channel and the relay with a grant that may race, or neither.
-func (p *peer) racePaths() (channel, relay *path) {
+func (p *peer) racePaths() (channel *channelPath, relay *relayPath) {
 	for _, r := range p.relays {
 		if relay == nil && r.socket.grant.rate != 0 && r.path.open() && r.path.state == good {
-			relay = &r.path
+			relay = r
 		}
 	}
 	for _, c := range p.channels {
 		if c.path.state == good {
-			channel = &c.path
+			channel = c
 		}
 	}
 	if channel == nil || relay == nil {
@@ -105,10 +105,10 @@ func (p *peer) comparePaths(v *env) {
 	switch {
 	case relay == nil:
 		r.busy = false
-	case r != nil && r.channel == channel.channel.stub && r.relay == relay.relay.socket.stub:
+	case r != nil && r.channel == channel.stub && r.relay == relay.socket.stub:
 		r.update(v, channel, relay, backlog)
 	case backlog:
-		p.race = &race{channel: channel.channel.stub, relay: relay.relay.socket.stub}
+		p.race = &race{channel: channel.stub, relay: relay.socket.stub}
 		p.race.watch(channel)
 		p.race.update(v, channel, relay, backlog)
 	case r != nil:
@@ -117,15 +117,15 @@ func (p *peer) comparePaths(v *env) {
 }
 
 // watch goes back to measuring the channel alone.
-func (r *race) watch(channel *path) {
+func (r *race) watch(channel *channelPath) {
 	r.running = false
 	r.won = false
 	r.elapsed = 0
 	r.sharing = newSharingTest(r.pause > 0)
-	r.direct.start(channel)
+	r.direct.start(&channel.path)
 }
 
-func (r *race) update(v *env, channel, relay *path, backlog bool) {
+func (r *race) update(v *env, channel *channelPath, relay *relayPath, backlog bool) {
 	switch {
 	case r.busy:
 		r.elapsed += v.now - r.updated
@@ -140,7 +140,7 @@ func (r *race) update(v *env, channel, relay *path, backlog bool) {
 		return
 	}
 	switch roundOver := r.elapsed >= r.roundLength(channel, relay); {
-	case (r.running || r.won) && !relay.relay.encrypted:
+	case (r.running || r.won) && !relay.encrypted:
 		r.until = 0 // the host may only be changing keys
 		r.watch(channel)
 	case r.running:
@@ -149,70 +149,70 @@ func (r *race) update(v *env, channel, relay *path, backlog bool) {
 		}
 	case r.won:
 		if roundOver {
-			r.relayed.endRound(relay, r.elapsed)
+			r.relayed.endRound(&relay.path, r.elapsed)
 			r.elapsed = 0
 		}
-		if r.relayed.recent < r.direct.overall() || v.now < relay.relay.pausedUntil || v.now >= r.until {
-			r.direct.start(channel)
+		if r.relayed.recent < r.direct.overall() || v.now < relay.pausedUntil || v.now >= r.until {
+			r.direct.start(&channel.path)
 			r.start(relay)
 		}
 	default:
 		if roundOver {
-			r.direct.endRound(channel, r.elapsed)
+			r.direct.endRound(&channel.path, r.elapsed)
 			r.elapsed = 0
 		}
 		r.consider(v, channel, relay)
 	}
 }
 
-func (r *race) roundLength(channel, relay *path) uint64 {
-	length := max(minRound, 2*channel.flight.Base, 2*relay.flight.Base)
-	if r.running && r.direct.arrived(channel)+r.relayed.arrived(relay) < roundBytes {
+func (r *race) roundLength(channel *channelPath, relay *relayPath) uint64 {
+	length := max(minRound, 2*channel.path.flight.Base, 2*relay.path.flight.Base)
+	if r.running && r.direct.arrived(&channel.path)+r.relayed.arrived(&relay.path) < roundBytes {
 		return 4 * length
 	}
 	return length
 }
 
 // outOfReach reports whether the channel is so fast that the relay need not be tried.
-func (r *race) outOfReach(relay *path) bool {
-	return r.direct.last >= fastEnough || 2000*r.direct.rate() > relay.relay.socket.grant.rate
+func (r *race) outOfReach(relay *relayPath) bool {
+	return r.direct.last >= fastEnough || 2000*r.direct.rate() > relay.socket.grant.rate
 }
 
 // consider starts a race if one is worthwhile and the relay would not compete with the channel for one link.
-func (r *race) consider(v *env, channel, relay *path) {
+func (r *race) consider(v *env, channel *channelPath, relay *relayPath) {
 	switch {
 	case v.now < r.until || r.outOfReach(relay):
 		r.sharing = newSharingTest(r.pause > 0)
-	case r.sharing.remaining >= maxSharingPings || r.sharing.remaining == 0 && !relay.relay.encrypted:
+	case r.sharing.remaining >= maxSharingPings || r.sharing.remaining == 0 && !relay.encrypted:
 		r.lose(v, channel)
 	case r.sharing.remaining > 0:
 		r.sharing.probe(v, relay)
 	case r.direct.rounds > 0:
-		r.direct.before = channel.flight.confirmed
+		r.direct.before = channel.path.flight.confirmed
 		r.start(relay)
 	}
 }
 
-func (r *race) start(relay *path) {
+func (r *race) start(relay *relayPath) {
 	r.running = true
 	r.elapsed = 0
-	r.relayed.start(relay)
+	r.relayed.start(&relay.path)
 }
 
 // judge ends a round. It also ends the race once the slower path has ramped up.
-func (r *race) judge(v *env, channel, relay *path) {
-	r.direct.endRound(channel, r.elapsed)
-	r.relayed.endRound(relay, r.elapsed)
+func (r *race) judge(v *env, channel *channelPath, relay *relayPath) {
+	r.direct.endRound(&channel.path, r.elapsed)
+	r.relayed.endRound(&relay.path, r.elapsed)
 	r.elapsed = 0
 	// Setting up connections keeps the host busy, so one slow round then does not undo a clear lead.
 	ahead := r.relayed.recent > 2*r.direct.rate() || r.relayed.overall() > 3*r.direct.overall()
 	over := r.relayed.rounds >= maxRounds
-	if channel.flight.trying && r.relayed.bytes < cheapRace { // on a lossy link, connections take seconds to open
+	if channel.path.flight.trying && r.relayed.bytes < cheapRace { // on a lossy link, connections take seconds to open
 		over = r.relayed.rounds >= 3*maxRounds
 	}
 	switch {
 	case r.relayed.rounds < 2:
-	case ahead && channel.flight.trying && !over:
+	case ahead && channel.path.flight.trying && !over:
 		// The relay has to beat the first parallel connections. Further ones would take its processor time.
 	case ahead && (r.direct.settled() || over):
 		r.running = false
@@ -224,7 +224,7 @@ func (r *race) judge(v *env, channel, relay *path) {
 	}
 }
 
-func (r *race) lose(v *env, channel *path) {
+func (r *race) lose(v *env, channel *channelPath) {
 	if r.pause == 0 && !r.running {
 		r.pause = probeAgain
 	} else {

@@ -166,11 +166,12 @@ func (r *relayPath) pingMakesRoom(v *env) bool {
 // mayHaveLostNotice reports whether a lone relay that used to answer promptly has left both chunks and a PING
 // unanswered. A server gets every notice of its node.
 func (r *relayPath) mayHaveLostNotice(v *env) bool {
-	if r.socket.inProcess || r.path.srtt > v.numbers.MinRTO || len(r.path.pings) == 0 {
+	pt := &r.path
+	if r.socket.inProcess || pt.srtt > v.numbers.MinRTO || len(pt.pings) == 0 {
 		return false
 	}
-	for _, s := range r.path.peer.active() {
-		if s.unseen() && s.tx.use[0] == &r.path && s.tx.use.usesLoneRelay() {
+	for _, s := range pt.peer.active() {
+		if s.unseen() && s.tx.use[0] == pt && s.tx.use.usesLoneRelay() {
 			return true
 		}
 	}
@@ -180,16 +181,17 @@ func (r *relayPath) mayHaveLostNotice(v *env) bool {
 // answered notes the answer to a PING. It makes the relay good if the relay in use has been silent since before that
 // PING was sent.
 func (r *relayPath) answered(v *env, sent uint64) {
+	pt := &r.path
 	r.absent = false
-	used := r.path.peer.chooseRelay(v)
-	if used.state == good || sent < used.doubtSince || used != &r.path && used.flight.movedAt > used.doubtSince {
+	used := pt.peer.chooseRelay(v)
+	if used.state == good || sent < used.doubtSince || used != pt && used.flight.movedAt > used.doubtSince {
 		return
 	}
-	if used != &r.path {
+	if used != pt {
 		used.holdDown(v)
 	}
-	r.path.state = good
-	r.path.leaseStart = v.now
+	pt.state = good
+	pt.leaseStart = v.now
 }
 
 // recoverLoss resends the unseen chunks after an answer that skipped earlier PINGs. A relay keeps order, so it must

@@ -95,3 +95,20 @@ func (x *sessionIndex) forgetOldest(list []*Session, count int) {
 	}, func(i, j int) { list[i], list[j] = list[j], list[i] })
 	x.forget(list[:count])
 }
+
+// longestGap is the most, in ms, that the time between two steps adds to the age of a session. A longer gap may be a
+// step of the wall clock, which hosts cannot tell from sleep. The peer then takes the session for fresh and sends
+// without a restart probe, so dropping the session would lose those messages.
+const longestGap = shrinkAfter / 2
+
+// discountGap applies longestGap before the clock advances to now.
+func (x *sessionIndex) discountGap(now uint64) {
+	if now <= x.now+longestGap {
+		return
+	}
+	excess := now - x.now - longestGap
+	x.discounted += excess
+	for _, s := range x.byID.Values() {
+		s.lastUse += excess
+	}
+}

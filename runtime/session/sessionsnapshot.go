@@ -268,19 +268,20 @@ func (f *flowTable) snapshot(c *snapshot.Codec) {
 // snapshotPaths writes or reads the session's references to paths. A reference is a position, counted from 1 through
 // the peer's relays and then its channels; 0 is nil.
 func (tx *transmitter) snapshotPaths(c *snapshot.Codec) {
-	all := tx.session.peer.appendPaths(make([]*path, 0, 4))
+	p := tx.session.peer
+	count := len(p.relays) + len(p.channels)
 	each := func(k **path) {
 		place := uint64(0)
-		for i, x := range all {
-			if *k == x {
+		for i := range count {
+			if *k == p.pathAt(i) {
 				place = uint64(i) + 1
 			}
 		}
 		c.Uint64(&place)
 		switch {
 		case !c.Reading() || place == 0:
-		case place-1 < uint64(len(all)):
-			*k = all[place-1]
+		case place-1 < uint64(count):
+			*k = p.pathAt(int(place - 1))
 		default:
 			c.Fail(errReference)
 		}
@@ -302,19 +303,16 @@ func (tx *transmitter) snapshotPaths(c *snapshot.Codec) {
 	each(new(*path)) // a second relay. compat(0.6.0)
 	if c.Since(11) {
 		each(&tx.lastRelay)
-		tx.bulk.snapshot(c, tx.session.peer)
+		tx.bulk.snapshot(c, p)
 	}
 }
 
-// appendPaths appends the peer's relays and then its channels.
-func (p *peer) appendPaths(all []*path) []*path {
-	for _, r := range p.relays {
-		all = append(all, &r.path)
+// pathAt returns path i, counted from 0 through the peer's relays and then its channels.
+func (p *peer) pathAt(i int) *path {
+	if i < len(p.relays) {
+		return &p.relays[i].path
 	}
-	for _, c := range p.channels {
-		all = append(all, &c.path)
-	}
-	return all
+	return &p.channels[i-len(p.relays)].path
 }
 
 func (in *receiveHalf) snapshot(c *snapshot.Codec, v *env) {

@@ -24,11 +24,11 @@ func newSharingTest(lost bool) sharingTest {
 	return sharingTest{remaining: firstSharingPings}
 }
 
-func (s *sharingTest) probe(v *env, relay *path) {
-	if v.now >= s.next && !relay.relay.socket.blocked {
-		s.nonce = relay.newPing(v, false)
-		s.next = max(v.now+v.numbers.Lease, relay.relay.pausedUntil)
-		relay.transmitPing(v, s.nonce, 0)
+func (s *sharingTest) probe(v *env, relay *relayPath) {
+	if v.now >= s.next && !relay.socket.blocked {
+		s.nonce = relay.path.newPing(v, false)
+		s.next = max(v.now+v.numbers.Lease, relay.pausedUntil)
+		relay.path.transmitPing(v, s.nonce, 0)
 	}
 }
 
@@ -41,7 +41,7 @@ func (s *sharingTest) answered(v *env, pt *path, p ping) {
 	if channel == nil {
 		return
 	}
-	f := &channel.flight
+	f := &channel.path.flight
 	queue := max(f.ackTime.mean8/8, f.Base+v.numbers.Standing) - f.Base
 	switch {
 	case v.now-p.at >= pt.flight.Base+queue/2: // a smaller delay is jitter

@@ -93,7 +93,7 @@ func (t *Table) snapshotPeer(c *snapshot.Codec, p *peer) {
 			*k = new(relayPath)
 			(*k).init(p, &relay{})
 		}
-		(*k).snapshot(c, &t.relays)
+		(*k).snapshot(c, t.relays.find)
 	})
 	snapshot.Slice(c, &p.channels, func(k **channelPath) {
 		if c.Reading() {
