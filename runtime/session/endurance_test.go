@@ -152,7 +152,8 @@ func TestServerLimitsDepartedPeersByBytesAndAge(t *testing.T) {
 		t.Errorf("%d bytes are left, want those of the last seven peers", table.DepartedBytes())
 	}
 	table.runFor(serverRetention)
-	if table.DepartedBytes() != 0 || len(table.peers.byURL)+len(table.relays.findOrAdd(serverStub).out) != 0 || table.Wake() != 0 {
+	handles := table.relays.find(serverStub).out
+	if table.DepartedBytes() != 0 || len(table.peers.byURL)+len(handles) != 0 || table.Wake() != 0 {
 		t.Errorf("%d peers, %d bytes or a timer outlast the retention", len(table.peers.byURL), table.DepartedBytes())
 	}
 }

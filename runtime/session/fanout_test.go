@@ -26,7 +26,8 @@ func blockedFanOut() *Table {
 		to := address.MustParse(fmt.Sprint("runtime://d/peer", i))
 		m := Message{Msg: i + 1, From: table.self, To: to, Size: fanOutSize, Deadline: 30_000}
 		table.Post(to, Key{Set: Relay}, relayStub, m)
-		table.peers.byURL[to].relays[0].path.flight.Measured = 16 * fanOutSize // known to be fast, so that a message is one frame
+		// The link is known to be fast, so that a message is one frame.
+		table.peers.byURL[to].relays[0].path.flight.Measured = 16 * fanOutSize
 	}
 	table.Flush()
 	return table

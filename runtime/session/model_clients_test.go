@@ -163,7 +163,9 @@ func (c *clientWorld) reloadBackend() {
 	c.backend = New(old.self, old.wall, old.random, old.numbers)
 	c.backend.SetRelayOnly(old.relayOnly)
 	c.backend.Snapshot(reader)
-	admissionOf := func(t *Table) [3]any { return [3]any{t.sessions.overLimit, t.sweeper.added, t.admission.nextSearch} }
+	admissionOf := func(t *Table) [3]any {
+		return [3]any{t.sessions.overLimit, t.sweeper.added, t.admission.nextSearch}
+	}
 	if reader.Err() != nil || admissionOf(c.backend) != admissionOf(old) {
 		c.t.Fatalf("restored %v from %v: %v", admissionOf(c.backend), admissionOf(old), reader.Err())
 	}
@@ -223,7 +225,8 @@ func TestAFullBackendKeepsItsClients(t *testing.T) {
 			default:
 				refusals++
 			}
-			if size := c.backend.sessions.byID.Len(); size > limit+limit/overLimitShare+1 || len(c.backend.peers.byURL) > size {
+			size := c.backend.sessions.byID.Len()
+			if size > limit+limit/overLimitShare+1 || len(c.backend.peers.byURL) > size {
 				t.Fatalf("seed %d: %d sessions and %d peers", seed, size, len(c.backend.peers.byURL))
 			}
 		}

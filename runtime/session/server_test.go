@@ -67,8 +67,9 @@ func TestServerForgetsOnlyPeersThatLeft(t *testing.T) {
 			table.Notice(serverStub, home.out[url], frame.NoticeNoRuntime)
 		}
 		table.runFor(serverPatience / 10)
-		if table.LiveSessions() != live || table.sessions.byID.Len() > live+2*keptAfterExit { // some still await messages
-			t.Fatalf("%d sessions, %d of them live; want %d live", table.sessions.byID.Len(), table.LiveSessions(), live)
+		all := table.sessions.byID.Len()
+		if table.LiveSessions() != live || all > live+2*keptAfterExit { // some still await messages
+			t.Fatalf("%d sessions, %d of them live; want %d live", all, table.LiveSessions(), live)
 		}
 	}
 	for url, handle := range handles {
