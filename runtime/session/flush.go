@@ -8,6 +8,7 @@ type flusher struct {
 	peers      *peerIndex
 	relays     *relayList
 	channels   *channelIndex
+	sweeper    *sweeper
 	departures *departureQueue
 
 	wakes     agenda.Agenda[*peer]
@@ -16,18 +17,13 @@ type flusher struct {
 }
 
 // Flush runs the timers that are due and sends as much as the paths accept.
-func (t *Table) Flush() {
-	if t.sweeper.due {
-		t.sweeper.sweep()
-	}
-	t.deadlines.expireDue(&t.env)
-	t.flusher.flush()
-	if t.server.enabled {
-		t.departures.forgetDeparted()
-	}
-}
+func (t *Table) Flush() { t.flusher.flush() }
 
 func (f *flusher) flush() {
+	if f.sweeper.due {
+		f.sweeper.sweep()
+	}
+	f.deadlines.expireDue(f.env)
 	f.scheduleDue()
 	dirty := f.work.take()
 	for _, p := range dirty {
@@ -37,8 +33,10 @@ func (f *flusher) flush() {
 	dirty = f.pump(dirty)
 	for _, p := range dirty {
 		p.visited = false
-		p.sendBareFrames(f.env)
-		f.awaitBlockedRelays(p)
+		blocked := p.sendBareFrames(f.env)
+		if blocked && f.peers.has(p) { // the peer may have been dropped in this step
+			p.awaitBlockedRelays()
+		}
 	}
 	for _, p := range dirty {
 		if at := p.wake(f.env); at != p.wakeAt {
@@ -50,6 +48,9 @@ func (f *flusher) flush() {
 		}
 	}
 	f.work.recycle(dirty)
+	if f.server.enabled {
+		f.departures.forgetDeparted()
+	}
 }
 
 // scheduleDue schedules the peers whose timer is due.
@@ -108,15 +109,6 @@ func (f *flusher) prepare(p *peer) {
 }
 
 func (f *flusher) allowRaces() { f.granted = true }
-
-// awaitBlockedRelays queues the peer at its blocked relays, which hold back its PINGs.
-func (f *flusher) awaitBlockedRelays(p *peer) {
-	for _, r := range p.relays {
-		if r.socket.blocked && f.peers.has(p) { // the peer may have been dropped in this step
-			r.awaitRelay()
-		}
-	}
-}
 
 // addWake starts the peer's timer, if it has one.
 func (f *flusher) addWake(p *peer) {

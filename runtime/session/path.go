@@ -131,7 +131,7 @@ func (pt *path) checkGood(v *env) {
 }
 
 // leaseRuns reports whether the end of the lease would put the path into doubt.
-func (pt *path) leaseRuns(v *env) bool { return pt.expectsAnswers(v) && !pt.allAnswered() }
+func (pt *path) leaseRuns(v *env) bool { return !pt.allAnswered() && pt.expectsAnswers(v) }
 
 // allAnswered reports whether a good channel has answered every PING. Such a channel stays good while no PINGs are
 // sent. If it dies meanwhile, hedging covers the next message.

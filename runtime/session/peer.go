@@ -233,8 +233,8 @@ func (p *peer) choose(v *env, set CarrierSet) pathList {
 func (p *peer) decides(v *env) bool { return v.self.Less(p.url) }
 
 // sendBareFrames sends the frames without chunks: probes, PINGs and acknowledgements. Flush calls it after sending
-// chunks.
-func (p *peer) sendBareFrames(v *env) {
+// chunks. It reports whether one of the peer's relays is blocked.
+func (p *peer) sendBareFrames(v *env) (blocked bool) {
 	for _, s := range p.active() {
 		s.tx.ensureRTO(v)
 		s.tx.inquire(v)
@@ -243,6 +243,7 @@ func (p *peer) sendBareFrames(v *env) {
 	// PINGs follow the chunks, so that an answer shows that those chunks got through.
 	for _, r := range p.relays {
 		r.ping(v)
+		blocked = blocked || r.socket.blocked
 	}
 	for _, c := range p.channels {
 		c.ping(v)
@@ -250,6 +251,7 @@ func (p *peer) sendBareFrames(v *env) {
 	for _, s := range p.active() {
 		s.acknowledge(v)
 	}
+	return blocked
 }
 
 // prune returns a channel to close, or nil. That is the older of two that have both been good for Numbers.Together, if

@@ -149,6 +149,15 @@ func (r *relayPath) queueAtRelay(v *env) {
 	q.wait(&r.turn, demand{bytes: x.bytes(), weight: r.path.waiting.len(), rank: x.rank})
 }
 
+// awaitBlockedRelays queues the peer at its blocked relays, which hold back its PINGs.
+func (p *peer) awaitBlockedRelays() {
+	for _, r := range p.relays {
+		if r.socket.blocked {
+			r.awaitRelay()
+		}
+	}
+}
+
 // awaitRelay makes pump visit the peer once the relay has room, even if the peer has no chunks to send.
 func (r *relayPath) awaitRelay() {
 	if !r.turn.waits() {

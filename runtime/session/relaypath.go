@@ -119,8 +119,7 @@ func (r *relayPath) pingDue(v *env) uint64 {
 	if !pt.open() || r.socket.blocked || len(pt.peer.sessions) == 0 { // a PING needs a session's frame
 		return 0
 	}
-	doubted := pt.state != good || pt.peer.chooseRelay(v).state != good
-	wanted := pt.healthChecked() && (pt.expectsAnswers(v) || doubted && pt.peer.hasTraffic(v))
+	wanted := pt.healthChecked() && r.healthMatters(v)
 	pause := v.numbers.Ping
 	for _, s := range pt.peer.active() {
 		// No PING is needed before the peer has answered: the answer to the first frame measures the first round trip.
@@ -152,6 +151,13 @@ func (r *relayPath) pingDue(v *env) uint64 {
 		due = earlier(due, max(pt.nextPing-early, v.now, r.pausedUntil))
 	}
 	return due
+}
+
+// healthMatters reports whether there is traffic that this relay carries, or may have to take over.
+func (r *relayPath) healthMatters(v *env) bool {
+	pt := &r.path
+	doubted := pt.state != good || pt.peer.chooseRelay(v).state != good
+	return pt.expectsAnswers(v) || doubted && pt.peer.hasTraffic(v)
 }
 
 // pingMakesRoom reports whether the path's limit is full, and no PING is on its way whose answer would make room. Only

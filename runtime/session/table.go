@@ -57,7 +57,10 @@ func New(self address.Address, wall uint64, source *random.Source, numbers Numbe
 	t.sweeper = sweeper{env: v, peers: &t.peers, sessions: &t.sessions}
 	t.admission = admission{env: v, peers: &t.peers, sessions: &t.sessions, sweeper: &t.sweeper}
 	t.departures = departureQueue{env: v, sessions: &t.sessions}
-	t.flusher = flusher{env: v, peers: &t.peers, relays: &t.relays, channels: &t.channels, departures: &t.departures}
+	t.flusher = flusher{
+		env: v, peers: &t.peers, relays: &t.relays, channels: &t.channels,
+		sweeper: &t.sweeper, departures: &t.departures,
+	}
 	return t
 }
 
