@@ -190,7 +190,9 @@ func (c *Controller) lower(s *Settings, sample Sample, took, target uint64) {
 	if sample.Bytes < min(limit, s.First)/4 {
 		return
 	}
-	fits := bytes * (target - c.Queue(s)/2) / took // below the target, so that the next round is timely
+	// The margin makes the next round timely. It can exceed the target if renewForeign has just lengthened the queue.
+	margin := min(c.Queue(s)/2, target)
+	fits := bytes * (target - margin) / took
 	// Even on the slowest link, the bytes do not explain this part of the delay, and that link must stay busy during it.
 	unexplained := min(took-min(took, bytes/SlowestRate), LongestRoundTrip)
 	c.SetLimit(s, max(int(fits), min(int(SlowestRate*unexplained), limit)))

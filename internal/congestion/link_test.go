@@ -91,11 +91,6 @@ func TestAnySamplesKeepTheStateWithinItsBounds(t *testing.T) {
 			c.Confirmed(&Default, now, sample, c.TCPDelay(&Default, now, sample))
 			limit := c.Limit(&Default)
 			justified := max(before.Limit(&Default), maxGrowth*sample.Bytes)
-			if c.Foreign > before.Foreign {
-				// Known defect: if the sample lengthens the queue to over twice the target, the subtraction in lower
-				// wraps around, and the limit jumps to MaxLimit.
-				justified = MaxLimit
-			}
 			limitFits := limit >= Default.Least && limit <= min(justified, MaxLimit)
 			baseFits := c.Base > 0 && c.Base <= LongestRoundTrip && (step == 0 || c.Base <= before.Base)
 			if !limitFits || !baseFits || c.Foreign > maxForeign {
