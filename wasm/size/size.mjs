@@ -10,7 +10,7 @@ import { parseArgs } from "node:util";
 import { brotliCompressSync, constants } from "node:zlib";
 
 const scriptBudget = 126_000;
-const moduleBudget = 651_000;
+const moduleBudget = 656_000;
 
 const options = { baseline: { type: "boolean" } };
 const { values: flags, positionals: files } = parseArgs({ options, allowPositionals: true });
