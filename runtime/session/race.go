@@ -74,15 +74,15 @@ func (m *meter) overall() uint64 { return m.bytes / max(m.time, 1) }
 func (m *meter) settled() bool { return m.flat >= 2 }
 
 // racePaths returns the good channel and the relay with a grant that may race, or neither.
-func (p *peer) racePaths() (channel, relay *path) {
-	for _, pt := range p.relays {
-		if relay == nil && pt.relay.grant.rate != 0 && pt.open() && pt.state == good {
-			relay = pt
+func (p *peer) racePaths() (channel *channelPath, relay *relayPath) {
+	for _, r := range p.relays {
+		if relay == nil && r.socket.grant.rate != 0 && r.path.open() && r.path.state == good {
+			relay = r
 		}
 	}
-	for _, pt := range p.channels {
-		if pt.state == good {
-			channel = pt
+	for _, c := range p.channels {
+		if c.path.state == good {
+			channel = c
 		}
 	}
 	if channel == nil || relay == nil {
@@ -92,48 +92,48 @@ func (p *peer) racePaths() (channel, relay *path) {
 }
 
 // comparePaths advances the peer's race. It creates the race at the first backlog while a relay has a grant.
-func (p *peer) comparePaths(t *Table) {
+func (p *peer) comparePaths(v *env) {
 	channel, relay := p.racePaths()
 	if relay == nil && p.race == nil {
 		return
 	}
 	backlog := false
 	for _, s := range p.active() {
-		backlog = s.tx.bulk.update(t, s) || backlog
+		backlog = s.tx.bulk.update(v, s) || backlog
 	}
 	r := p.race
 	switch {
 	case relay == nil:
 		r.busy = false
-	case r != nil && r.channel == channel.stub && r.relay == relay.relay.stub:
-		r.update(t, channel, relay, backlog)
+	case r != nil && r.channel == channel.stub && r.relay == relay.socket.stub:
+		r.update(v, channel, relay, backlog)
 	case backlog:
-		p.race = &race{channel: channel.stub, relay: relay.relay.stub}
+		p.race = &race{channel: channel.stub, relay: relay.socket.stub}
 		p.race.watch(channel)
-		p.race.update(t, channel, relay, backlog)
+		p.race.update(v, channel, relay, backlog)
 	case r != nil:
 		*r = race{}
 	}
 }
 
 // watch goes back to measuring the channel alone.
-func (r *race) watch(channel *path) {
+func (r *race) watch(channel *channelPath) {
 	r.running = false
 	r.won = false
 	r.elapsed = 0
 	r.sharing = newSharingTest(r.pause > 0)
-	r.direct.start(channel)
+	r.direct.start(&channel.path)
 }
 
-func (r *race) update(t *Table, channel, relay *path, backlog bool) {
+func (r *race) update(v *env, channel *channelPath, relay *relayPath, backlog bool) {
 	switch {
 	case r.busy:
-		r.elapsed += t.now - r.updated
-	case t.now >= r.updated+raceAgain || !r.running && !r.won:
+		r.elapsed += v.now - r.updated
+	case v.now >= r.updated+raceAgain || !r.running && !r.won:
 		r.watch(channel) // the measurements are out of date
 	}
 	if r.busy || backlog {
-		r.updated = t.now
+		r.updated = v.now
 	}
 	r.busy = backlog
 	if !backlog {
@@ -145,104 +145,104 @@ func (r *race) update(t *Table, channel, relay *path, backlog bool) {
 		r.watch(channel)
 	case r.running:
 		if roundOver {
-			r.judge(t, channel, relay)
+			r.judge(v, channel, relay)
 		}
 	case r.won:
 		if roundOver {
-			r.relayed.endRound(relay, r.elapsed)
+			r.relayed.endRound(&relay.path, r.elapsed)
 			r.elapsed = 0
 		}
-		if r.relayed.recent < r.direct.overall() || t.now < relay.pausedUntil || t.now >= r.until {
-			r.direct.start(channel)
+		if r.relayed.recent < r.direct.overall() || v.now < relay.pausedUntil || v.now >= r.until {
+			r.direct.start(&channel.path)
 			r.start(relay)
 		}
 	default:
 		if roundOver {
-			r.direct.endRound(channel, r.elapsed)
+			r.direct.endRound(&channel.path, r.elapsed)
 			r.elapsed = 0
 		}
-		r.consider(t, channel, relay)
+		r.consider(v, channel, relay)
 	}
 }
 
-func (r *race) roundLength(channel, relay *path) uint64 {
-	length := max(minRound, 2*channel.flight.Base, 2*relay.flight.Base)
-	if r.running && r.direct.arrived(channel)+r.relayed.arrived(relay) < roundBytes {
+func (r *race) roundLength(channel *channelPath, relay *relayPath) uint64 {
+	length := max(minRound, 2*channel.path.flight.Base, 2*relay.path.flight.Base)
+	if r.running && r.direct.arrived(&channel.path)+r.relayed.arrived(&relay.path) < roundBytes {
 		return 4 * length
 	}
 	return length
 }
 
 // outOfReach reports whether the channel is so fast that the relay need not be tried.
-func (r *race) outOfReach(relay *path) bool {
-	return r.direct.last >= fastEnough || 2000*r.direct.rate() > relay.relay.grant.rate
+func (r *race) outOfReach(relay *relayPath) bool {
+	return r.direct.last >= fastEnough || 2000*r.direct.rate() > relay.socket.grant.rate
 }
 
 // consider starts a race if one is worthwhile and the relay would not compete with the channel for one link.
-func (r *race) consider(t *Table, channel, relay *path) {
+func (r *race) consider(v *env, channel *channelPath, relay *relayPath) {
 	switch {
-	case t.now < r.until || r.outOfReach(relay):
+	case v.now < r.until || r.outOfReach(relay):
 		r.sharing = newSharingTest(r.pause > 0)
 	case r.sharing.remaining >= maxSharingPings || r.sharing.remaining == 0 && !relay.encrypted:
-		r.lose(t, channel)
+		r.lose(v, channel)
 	case r.sharing.remaining > 0:
-		r.sharing.probe(t, relay)
+		r.sharing.probe(v, relay)
 	case r.direct.rounds > 0:
-		r.direct.before = channel.flight.confirmed
+		r.direct.before = channel.path.flight.confirmed
 		r.start(relay)
 	}
 }
 
-func (r *race) start(relay *path) {
+func (r *race) start(relay *relayPath) {
 	r.running = true
 	r.elapsed = 0
-	r.relayed.start(relay)
+	r.relayed.start(&relay.path)
 }
 
 // judge ends a round. It also ends the race once the slower path has ramped up.
-func (r *race) judge(t *Table, channel, relay *path) {
-	r.direct.endRound(channel, r.elapsed)
-	r.relayed.endRound(relay, r.elapsed)
+func (r *race) judge(v *env, channel *channelPath, relay *relayPath) {
+	r.direct.endRound(&channel.path, r.elapsed)
+	r.relayed.endRound(&relay.path, r.elapsed)
 	r.elapsed = 0
 	// Setting up connections keeps the host busy, so one slow round then does not undo a clear lead.
 	ahead := r.relayed.recent > 2*r.direct.rate() || r.relayed.overall() > 3*r.direct.overall()
 	over := r.relayed.rounds >= maxRounds
-	if channel.flight.trying && r.relayed.bytes < cheapRace { // on a lossy link, connections take seconds to open
+	if channel.path.flight.trying && r.relayed.bytes < cheapRace { // on a lossy link, connections take seconds to open
 		over = r.relayed.rounds >= 3*maxRounds
 	}
 	switch {
 	case r.relayed.rounds < 2:
-	case ahead && channel.flight.trying && !over:
+	case ahead && channel.path.flight.trying && !over:
 		// The relay has to beat the first parallel connections. Further ones would take its processor time.
 	case ahead && (r.direct.settled() || over):
 		r.running = false
 		r.won = true
-		r.until = t.now + raceAgain
+		r.until = v.now + raceAgain
 		r.pause = 0
 	case !ahead && (r.relayed.settled() || over || r.outOfReach(relay)):
-		r.lose(t, channel)
+		r.lose(v, channel)
 	}
 }
 
-func (r *race) lose(t *Table, channel *path) {
+func (r *race) lose(v *env, channel *channelPath) {
 	if r.pause == 0 && !r.running {
 		r.pause = probeAgain
 	} else {
 		r.pause = min(max(2*r.pause, raceAgain), maxPause)
 	}
-	r.until = t.now + r.pause
+	r.until = v.now + r.pause
 	r.watch(channel)
 }
 
 // wake returns when the round ends or a PING of the sharing test is due, or 0 for never.
-func (r *race) wake(t *Table, p *peer) uint64 {
+func (r *race) wake(v *env, p *peer) uint64 {
 	channel, relay := p.racePaths()
 	if !r.busy || relay == nil {
 		return 0
 	}
 	length := r.roundLength(channel, relay)
 	at := r.updated + length - min(r.elapsed, length)
-	if r.sharing.next > t.now {
+	if r.sharing.next > v.now {
 		at = min(at, r.sharing.next)
 	}
 	return at

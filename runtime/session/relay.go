@@ -28,18 +28,21 @@ type relay struct {
 	namedChanges, inChanges snapshot.List
 }
 
-func (t *Table) relay(stub uint64) *relay {
-	r := t.findRelay(stub)
+// relayList holds a table's relays. They are few, and are never dropped.
+type relayList struct{ all []*relay }
+
+func (l *relayList) findOrAdd(stub uint64) *relay {
+	r := l.find(stub)
 	if r == nil {
 		r = &relay{stub: stub}
 		r.forgetHandles()
-		t.relays = append(t.relays, r)
+		l.all = append(l.all, r)
 	}
 	return r
 }
 
-func (t *Table) findRelay(stub uint64) *relay {
-	for _, r := range t.relays {
+func (l *relayList) find(stub uint64) *relay {
+	for _, r := range l.all {
 		if r.stub == stub {
 			return r
 		}
@@ -49,7 +52,7 @@ func (t *Table) findRelay(stub uint64) *relay {
 
 // RelayOpened reports that the stub has a new socket. All handles become undefined, and unseen chunks are sent again.
 func (t *Table) RelayOpened(stub uint64) {
-	r := t.relay(stub)
+	r := t.relays.findOrAdd(stub)
 	r.live = true
 	r.blocked = false
 	r.loggingIn = false
@@ -57,31 +60,18 @@ func (t *Table) RelayOpened(stub uint64) {
 	r.grant.rate = 0
 	oldOut := r.out
 	r.forgetHandles()
-	for _, p := range t.behind(stub) {
-		pt := p.findRelay(stub)
+	for _, p := range t.peers.behind(stub) {
+		relayed := p.findRelay(stub)
 		// The node reports that a peer has left only on a socket that has defined a handle for that peer. A PING
 		// defines the handle again. The PING also finds out whether the peer left, or returned, while the old socket
 		// was losing messages.
-		if _, watched := oldOut[p.url]; pt.checkAt != 0 || watched && (!p.gone || t.now < p.absentSince+recentWindow) {
-			pt.checkAt = max(t.now, 1) // 0 would mean that no PING is needed
+		_, watched := oldOut[p.url]
+		if relayed.checkAt != 0 || watched && (!p.gone || t.now < p.absentSince+recentWindow) {
+			relayed.scheduleCheck(t.now)
 		}
-		pt.pings = nil
-		pt.pausedUntil = 0
-		pt.absent = false
-		pt.encrypted = false
-		pt.state = good
-		pt.leaseStart = t.now
-		pt.unanswered = 0
-		pt.silentSince = 0
-		pt.flight.restart()
-		for _, s := range p.sessions {
-			s.tx.lostBy(t, pt)
-			if best := p.choose(t, s.key.Set)[0]; best != nil && best.relay != nil {
-				s.suspectRestart() // without a socket, the node could not report that the peer left
-			}
-		}
+		relayed.reopened(&t.env)
 		p.pathReason = "node-back"
-		t.touch(p)
+		t.work.touch(p)
 	}
 	t.PostponeChecks(stub, 0)
 }
@@ -97,11 +87,11 @@ const (
 // may have restarted, so that the first runtime to return does not report all others as gone.
 func (t *Table) PostponeChecks(stub, wait uint64) {
 	count := 0
-	for _, p := range t.behind(stub) {
-		if pt := p.findRelay(stub); pt.checkAt != 0 {
+	for _, p := range t.peers.behind(stub) {
+		if r := p.findRelay(stub); r.checkAt != 0 {
 			count++
 			delay := wait + checkGap*uint64(max(count-promptChecks, 0))
-			pt.checkAt = max(t.now+delay, 1)
+			r.scheduleCheck(t.now + delay)
 		}
 	}
 }
@@ -109,134 +99,41 @@ func (t *Table) PostponeChecks(stub, wait uint64) {
 // LoggingIn reports whether the stub's login awaits its answer. Meanwhile only sessions with little to send use the
 // relay. A transfer would fill a slow link ahead of the PINGs whose answers release all other messages.
 func (t *Table) LoggingIn(stub uint64, waiting bool) {
-	t.relay(stub).loggingIn = waiting
-	for _, p := range t.behind(stub) {
-		t.touch(p)
+	t.relays.findOrAdd(stub).loggingIn = waiting
+	for _, p := range t.peers.behind(stub) {
+		t.work.touch(p)
 	}
 }
 
 // RelayGone reports that the stub's socket has closed.
 func (t *Table) RelayGone(stub uint64) {
-	r := t.relay(stub)
+	r := t.relays.findOrAdd(stub)
 	r.live = false
-	for _, p := range t.behind(stub) {
+	for _, p := range t.peers.behind(stub) {
 		p.pathReason = "node-gone"
-		t.touch(p)
+		t.work.touch(p)
 	}
-}
-
-// behind returns the peers that have a path through the stub's relay, in the order of their creation, and marks them.
-func (t *Table) behind(stub uint64) []*peer {
-	var all []*peer
-	for _, p := range t.peers {
-		if p.findRelay(stub) != nil {
-			all = append(all, p)
-		}
-	}
-	sortByID(all)
-	return t.markAll(all)
 }
 
 // Blocked reports that the write buffer of a relay or a data channel is full, or that it has room again.
 func (t *Table) Blocked(stub uint64, blocked bool) {
-	if pt := t.channels[stub]; pt != nil {
-		pt.blocked = blocked
-		if blocked {
-			pt.stepLimit.blocked(t, t.numbers.Frame)
-		}
-		t.schedule(pt.peer)
+	if c := t.channels.byStub[stub]; c != nil {
+		c.setBlocked(&t.env, blocked)
+		t.work.schedule(c.path.peer)
 		return
 	}
-	r := t.findRelay(stub)
+	r := t.relays.find(stub)
 	if r == nil {
 		return
 	}
 	r.blocked = blocked
 	if blocked {
-		r.stepLimit.blocked(t, 2*t.numbers.SlowFrame)
+		r.stepLimit.blocked(&t.env, 2*t.numbers.SlowFrame)
 	}
 }
 
 // resumable reports whether peers are waiting for the relay and only its allowance can hold them back.
 func (r *relay) resumable() bool { return r.waiting.len() > 0 && r.live && !r.blocked }
-
-// addressee returns the peer that an outgoing handle stands for, or nil.
-func (t *Table) addressee(stub, handle uint64) *peer {
-	r := t.findRelay(stub)
-	if r == nil || handle >= uint64(len(r.named)) {
-		return nil
-	}
-	return t.peers[r.named[handle]]
-}
-
-// Notice processes a NOTICE about the peer that an outgoing handle stands for. reason is one of the frame.Notice
-// constants, most of which mean that a frame was not forwarded.
-func (t *Table) Notice(stub, handle, reason uint64) {
-	if reason == frame.NoticeHandles {
-		t.grantHandles(stub, handle)
-		return
-	}
-	p := t.addressee(stub, handle)
-	if p == nil {
-		return
-	}
-	t.touch(p)
-	switch reason {
-	case frame.NoticeNoSessions:
-		for _, s := range p.sessions {
-			s.abandon(t, Legacy)
-		}
-	case frame.NoticeForbidden, frame.NoticeNotEncrypted:
-		outcome := PeerForbidden
-		if reason == frame.NoticeNotEncrypted {
-			outcome = NotEncrypted
-		}
-		if pt := p.findRelay(stub); pt != nil {
-			pt.forbidden(t, outcome)
-		}
-	case frame.NoticeResend:
-		if pt := p.findRelay(stub); pt != nil {
-			pt.resend(t)
-		}
-	case frame.NoticeEncrypted:
-		if pt := p.findRelay(stub); pt != nil {
-			pt.encrypted = true
-		}
-	case frame.NoticeQueued:
-		if pt := p.findRelay(stub); pt != nil {
-			pt.flight.queued(t)
-		}
-	case frame.NoticeNoRuntime, frame.NoticeFull:
-		pt := p.findRelay(stub)
-		if pt == nil {
-			return
-		}
-		pause := t.numbers.MinRTO
-		for _, s := range p.sessions {
-			pause = max(pause, s.tx.rtoLength(t))
-			s.tx.rewind(pt)
-			s.out.probe.mayBeLost(t)
-		}
-		if reason == frame.NoticeNoRuntime {
-			pt.markAbsent(t)
-			pt.flight.restart()
-		} else {
-			p.markPresent(t, "heard")
-			// The node's queue is short, so it drains quickly if the peer is reading at all.
-			pause = min(t.numbers.FullPause<<min(pt.fullNotices, 16), pause)
-		}
-		pt.flight.loseAll()
-		pt.returned = pt.flight.sentBytes
-		if pt.pausedUntil > t.now {
-			return // already paused: this NOTICE is about another frame of the same burst
-		}
-		pt.pausedUntil = t.now + pause
-		if reason == frame.NoticeFull {
-			pt.fullNotices++
-			pt.flight.overflowed(t)
-		}
-	}
-}
 
 func (r *relay) snapshot(c *snapshot.Codec) {
 	c.Uint64(&r.stub)
