@@ -77,9 +77,18 @@ type Guard struct {
 
 // A decision is a Guard's cached result. It is valid while the user is unchanged and the node stays open or restricted.
 type decision struct {
-	user  *User
-	open  bool
-	scope *broker.Scope
+	user    *User
+	open    bool
+	allowed bool
+	scope   broker.Scope // by value, because each delivery would otherwise read one more cache line
+}
+
+// permitted returns nil if the client may receive nothing.
+func (d *decision) permitted() *broker.Scope {
+	if !d.allowed {
+		return nil
+	}
+	return &d.scope
 }
 
 // Guard returns the guard for what a client has resolved. A subscription with a Group is shared.
@@ -101,14 +110,15 @@ func (g *Guard) Scope() *broker.Scope {
 	user := g.client.User()
 	open := g.resolver.rules.Load().open()
 	if last := g.last.Load(); last != nil && last.user == user && last.open == open {
-		return last.scope
+		return last.permitted()
 	}
 	next := &decision{user: user, open: open}
 	if only, ok := g.resolver.decide(user, g.access); ok && (user != nil || open) {
-		next.scope = &broker.Scope{User: user.ID(), Temporary: g.to.Temporary, Narrowed: only != nil, Patterns: only}
+		next.allowed = true
+		next.scope = broker.Scope{User: user.ID(), Temporary: g.to.Temporary, Narrowed: only != nil, Patterns: only}
 	}
 	g.last.Store(next)
-	return next.scope
+	return next.permitted()
 }
 
 // Check returns an *address.DestinationError if the client may receive nothing.
