@@ -10,7 +10,8 @@ import (
 )
 
 // lanes is the number of independently ordered streams to each client. A stuck consumer blocks only its own lane.
-// Further consumers share lanes, because each is a session, which takes memory on the node.
+// Consumers whose numbers are a multiple of this apart share a lane, because each is a session, which takes memory on
+// the node.
 const lanes = 8
 
 var laneNames = Lanes()
