@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Doc } from "yjs";
 import { Compactor } from "../../src/adapters/yjs/compactor.ts";
+import { Peers } from "../../src/adapters/yjs/peers.ts";
 
 test("the turns begin anew after another member's snapshot, even if the timer has not run meanwhile", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
@@ -30,4 +31,20 @@ test("the turns begin anew after another member's snapshot, even if the timer ha
   assert.equal(read.mock.callCount(), 0, "it has not left the first member its turn");
   await pass(6000);
   assert.equal(read.mock.callCount(), 1, "it has not taken its own turn");
+});
+
+test("two members agree on who is first, also while one of them is not ready", () => {
+  const members = [{ id: "older" }, { id: "returned" }];
+  for (const slowness of [6, 7, 8]) {
+    const statuses = [
+      { ready: true, stores: true, slowness: 7 },
+      { ready: false, stores: true, slowness },
+    ];
+    const ranks = members.map((self, index) => {
+      const peers = new Peers({ members, self } as never);
+      peers.of(members[1 - index] as never).setStatus(statuses[1 - index] as never, 0, false);
+      return peers.rank(statuses[index]!.slowness);
+    });
+    assert.deepEqual(ranks, slowness < 7 ? [1, 0] : [0, 1]);
+  }
 });

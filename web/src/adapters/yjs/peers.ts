@@ -120,13 +120,16 @@ export class Peers {
     return undefined;
   }
 
-  /** How many members compact the log before this one: those with a faster uplink, and older ones with an equal one. */
+  /**
+   * How many members compact the log before this one: those with a faster uplink, and older ones with an equal one.
+   * They count even while they are not ready, as after a return, because they count themselves then.
+   */
   rank(slowness: number): number {
     const { members, self } = this.#room;
     const place = members.findIndex(({ id }) => id === self.id);
     const isBefore = ({ id }: Member, index: number): boolean => {
       const peer = this.#byId.get(id);
-      const other = peer?.sharesLog && peer.status!.slowness;
+      const other = peer?.writes && peer.status?.slowness;
       return !!other && (other < slowness || (other === slowness && index < place));
     };
     return members.filter(isBefore).length;
