@@ -177,6 +177,12 @@ export class LargeStory {
       for (const update of updates) Y.applyUpdate(this.#truth, update);
     });
     await Promise.all(updates.map((update) => log.append(update)));
+    // These entries stand for earlier typing, so no edit is timed behind them. A member may have them from a released
+    // one before it has read them.
+    const readers = this.#present.filter(({ version }) => version === current);
+    let end;
+    for await (const { position } of log.read({ last: 1, follow: false })) end = position;
+    if (end) await Promise.all(readers.map((reader) => reader.readThrough(end)));
     // Its leave causes a comparison, in which a released member would send what a slow one is still reading.
     await this.#settle();
     await room.leave();

@@ -1,5 +1,7 @@
 // A user who opens a stored document again and again, behind a link that counts its bytes.
+import { EventEmitter } from "node:events";
 import * as Y from "yjs";
+import { until } from "../../../internal/testbed/until.mjs";
 import { unstalledNow } from "./stalls.mjs";
 import { current } from "./versions.mjs";
 
@@ -41,6 +43,9 @@ export class Visitor {
   compacts = () => undefined;
   /** When each unsaved edit was made. @type {number[]} */
   #editTimes = [];
+  /** The index of the last item that the provider has read. */
+  #readIndex = 0;
+  #reads = new EventEmitter();
 
   /**
    * @param {import("./site.mjs").Site} site @param {string} name
@@ -92,6 +97,12 @@ export class Visitor {
     this.doc.transact(() => change(this.doc));
   }
 
+  /** Waits until the provider has read the log up to a position. @param {string} position */
+  async readThrough(position) {
+    await until(this.#reads, "item", () => this.#readIndex >= indexOf(position));
+    this.#reads.removeAllListeners();
+  }
+
   /** Starts the counts anew. */
   reset() {
     this.router.uplink.bytes = 0;
@@ -117,9 +128,25 @@ export class Visitor {
         this.compacts(value.length, done);
         return done;
       };
+      const read = log.read.bind(log);
+      log.read = (options) => this.#noteItems(read(options));
       this.log = log;
       return log;
     };
     return room;
   }
+
+  /** @param {AsyncIterable<import("hyroute").RoomLogItem>} items */
+  async *#noteItems(items) {
+    for await (const item of items) {
+      this.#readIndex = indexOf(item.position);
+      this.#reads.emit("item");
+      yield item;
+    }
+  }
+}
+
+/** @param {string} position */
+function indexOf(position) {
+  return Number(position.split(".")[1]);
 }
