@@ -11,7 +11,8 @@ test("the turns begin anew after another member's snapshot, even if the timer ha
   t.mock.method(performance, "now", () => now);
   const read = t.mock.fn(() => []);
   const log = { info: { snapshotBytes: 0, entryBytes: 0, entries: 0 }, read };
-  const hooks = { rank: () => 1, readBack: async () => undefined, failed: assert.ifError };
+  let rank = 1;
+  const hooks = { rank: () => rank, readBack: async () => undefined, failed: assert.ifError };
   const compactor = new Compactor(log as never, { doc: new Doc(), stored: {} } as never, false, hooks);
   const noteEntries = (entries: number): void => {
     log.info.entries = entries;
@@ -27,6 +28,7 @@ test("the turns begin anew after another member's snapshot, even if the timer ha
   noteEntries(1); // the first member has compacted
   now += 60_000; // as in a hidden tab
   noteEntries(2000);
+  rank = 0; // it has told the first member of its faster link, but too late
   await pass(1000);
   assert.equal(read.mock.callCount(), 0, "it has not left the first member its turn");
   await pass(6000);
@@ -42,7 +44,10 @@ test("two members agree on who is first, also while one of them is not ready", (
     ];
     const ranks = members.map((self, index) => {
       const peers = new Peers({ members, self } as never);
-      peers.of(members[1 - index] as never).setStatus(statuses[1 - index] as never, 0, false);
+      const other = peers.of(members[1 - index] as never);
+      other.setStatus(statuses[1 - index] as never, 0, false);
+      assert.equal(peers.rank(statuses[index]!.slowness), 1, "the other has not heard of it, and does not wait");
+      other.informed = true;
       return peers.rank(statuses[index]!.slowness);
     });
     assert.deepEqual(ranks, slowness < 7 ? [1, 0] : [0, 1]);

@@ -43,8 +43,11 @@ export class Compactor {
   #size: number;
   #pause = shortestPause;
   #timer: Timer | undefined;
-  /** When the first member's turn has begun. Undefined while no snapshot is due. */
-  #dueSince: number | undefined;
+  /**
+   * When this member's turn begins. Undefined while no snapshot is due. It is fixed, because a member that was before
+   * this one may be uploading already.
+   */
+  #turnAt: number | undefined;
   #running: Promise<void> | undefined;
   #stopped = false;
 
@@ -62,8 +65,8 @@ export class Compactor {
     if (this.#stopped) return;
     const outgrown = this.#outgrown(whileEditing);
     // Another member has compacted. The timer may not run before the next snapshot is due, as in a hidden tab.
-    if (!outgrown) this.#dueSince = undefined;
-    if (!this.#running && this.#dueSince === undefined && outgrown) this.#check();
+    if (!outgrown) this.#turnAt = undefined;
+    if (!this.#running && this.#turnAt === undefined && outgrown) this.#check();
     else this.#timer ??= setTimeout(() => this.#check(), this.#pause);
   }
 
@@ -79,7 +82,7 @@ export class Compactor {
   pause(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
-    this.#dueSince = undefined;
+    this.#turnAt = undefined;
   }
 
   stop(): void {
@@ -108,14 +111,17 @@ export class Compactor {
   }
 
   #check(): void {
-    const dueSince = this.#dueSince ?? performance.now();
+    const planned = this.#turnAt;
     this.pause();
     this.#measure();
     if (!this.#outgrown(whileEditing)) return;
-    this.#dueSince = dueSince;
-    if (performance.now() >= dueSince + this.#hooks.rank() * this.#turnLength) void this.#run(whileEditing);
-    // A member before this one may leave meanwhile.
+    this.#turnAt = planned ?? this.#nextTurn();
+    if (performance.now() >= this.#turnAt) void this.#run(whileEditing);
     else this.watch();
+  }
+
+  #nextTurn(): number {
+    return performance.now() + this.#hooks.rank() * this.#turnLength;
   }
 
   #run(allowance: Allowance): Promise<void> {
@@ -132,9 +138,9 @@ export class Compactor {
       let snapshot = await this.#snapshotFromCopy();
       if (!snapshot && isDue()) snapshot = await this.#snapshotFromLog();
       if (snapshot && isDue()) await this.#log.snapshotWith(snapshot.position, snapshot.value, snapshot.terms);
-      this.#dueSince = undefined;
+      this.#turnAt = undefined;
     } catch (error) {
-      this.#dueSince = performance.now() + this.#turnLength;
+      this.#turnAt = this.#nextTurn() + this.#turnLength;
       this.#hooks.failed(error);
     }
   }

@@ -324,7 +324,9 @@ export class DocumentSync {
   #sendStatus(to: Peer | undefined, flags: Partial<Status>): void {
     const { stores } = this.#hooks;
     const status = encodeStatus({ ready: this.#ready, stores, slowness: stores ? this.#ownSlowness : 0, ...flags });
-    if (this.#writes) this.#channel.send(Kind.status, status, to?.member, { count: this.#replica.count });
+    if (!this.#writes) return;
+    this.#channel.send(Kind.status, status, to?.member, { count: this.#replica.count });
+    for (const peer of to ? [to] : this.#peers.all) peer.informed = true;
   }
 
   get #ownSlowness(): number {

@@ -11,6 +11,8 @@ export class Peer {
   usesNotes: boolean | undefined;
   /** Its latest status. */
   status: Status | undefined;
+  /** It has been sent a status of this member. */
+  informed = false;
   /** It came with a `join` event. */
   joinedLater = false;
   /** It has been apart from this member, so it may have updates of members that are gone. */
@@ -122,7 +124,8 @@ export class Peers {
 
   /**
    * How many members compact the log before this one: those with a faster uplink, and older ones with an equal one.
-   * They count even while they are not ready, as after a return, because they count themselves then.
+   * They count even while they are not ready, as after a return, because they count themselves then. One that was
+   * never told of this member's uplink does not wait for it.
    */
   rank(slowness: number): number {
     const { members, self } = this.#room;
@@ -130,7 +133,7 @@ export class Peers {
     const isBefore = ({ id }: Member, index: number): boolean => {
       const peer = this.#byId.get(id);
       const other = peer?.writes && peer.status?.slowness;
-      return !!other && (other < slowness || (other === slowness && index < place));
+      return !!other && (!peer?.informed || other < slowness || (other === slowness && index < place));
     };
     return members.filter(isBefore).length;
   }
