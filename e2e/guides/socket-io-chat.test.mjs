@@ -11,6 +11,7 @@ test("docs/socket-io.md, the chat", (t) =>
     stage.write("chat.mjs", stage.block("docs/socket-io.md", "js", "// chat.mjs"));
     await stage.startNode();
     const members = new Map();
+    const joins = new Arrivals();
     let checks = 0;
 
     async function prepare(peer) {
@@ -27,8 +28,11 @@ test("docs/socket-io.md, the chat", (t) =>
         lastOf.set(member.state.name, value.number);
       });
       members.set(peer, { room, heard, faults });
+      joins.add(name);
       // The first member only listens, and times the others' lines.
       if (peer.index === 0 || (peer.index > 2 && peer.index % speakerEvery !== 0)) return undefined;
+      // The first peers join at once, in any order.
+      await joins.of("peer 0");
       let number = 0;
       return async () => {
         number++;
