@@ -3,6 +3,7 @@ package rooms
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"sync"
 
@@ -68,6 +69,7 @@ func (p *logPusher) start(c *logCall) error {
 	x.request = c.LogRequest
 	x.first = 1 + rand.Uint64N(1<<48) // a late push of an earlier stream must not fit into this one
 	x.next = x.first
+	x.sent = c.Index
 	x.due = true
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -122,6 +124,17 @@ func (p *logPusher) Follow(room string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.byRoom[room]) > 0
+}
+
+// SentToAll implements roomlog.Followers.
+func (p *logPusher) SentToAll(room string) uint64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	index := uint64(math.MaxUint64)
+	for x := range p.byRoom[room] {
+		index = min(index, x.sent)
+	}
+	return index
 }
 
 // Wake implements roomlog.Followers.

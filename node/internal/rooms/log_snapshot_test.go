@@ -51,3 +51,33 @@ func TestAnErasureDoesNotOvertakeASnapshot(t *testing.T) {
 		check(t, <-outcome)
 	})
 }
+
+func TestASnapshotCostsASlowFollowerNoDownload(t *testing.T) {
+	withBubbleNode(t, func(t *testing.T, n *bubble.Node) {
+		slow := openRouted(t, n, testbed.Shape{Rate: 8000, Delay: 75 * time.Millisecond})
+		fast := openRouted(t, n, testbed.Shape{})
+		slowEntries := slow.follow(t.Context())
+		fastEntries := fast.follow(t.Context())
+		check(t, fast.Append(t.Context(), "first"))
+		<-slowEntries
+		<-fastEntries
+
+		state := make([]byte, 500_000)
+		rand.Read(state)
+		var position string
+		for _, size := range []int{200_000, 10} { // the first takes the slow link 25 s
+			check(t, fast.Append(t.Context(), state[:size]))
+			position = (<-fastEntries).Position
+			time.Sleep(time.Second)
+		}
+		must(fast.Snapshot(t.Context(), position, state))
+
+		for i := range 2 {
+			select {
+			case <-slowEntries:
+			case <-time.After(5 * time.Minute):
+				t.Fatalf("the slow follower got the snapshot in place of entry %d", i)
+			}
+		}
+	})
+}

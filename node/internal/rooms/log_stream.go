@@ -31,6 +31,7 @@ type logStream struct {
 
 	// logPusher.mu guards these fields.
 	next      uint64 // the number of the next page; changed only while busy
+	sent      uint64 // the index that the last page has reached
 	due       bool   // the log may have more for the reader
 	busy      bool   // a page is being read, or waits in the session's queue or the feed
 	unsettled int    // bytes of the pages whose delivery is open
@@ -80,6 +81,7 @@ func (x *logStream) takeShared(page *sharedPage) {
 	}
 	x.told = page.state
 	x.request.LogPosition = roomwire.LogPosition{Run: page.run, Index: page.state.reached}
+	x.sent = page.state.reached
 	x.current = page.atEnd
 	x.due = x.due || !x.current
 	x.feed.add(page)
@@ -135,6 +137,7 @@ func (x *logStream) post(page storedPage, continues bool) {
 	options.Left, options.Done = x.track(len(value), page.held)
 	x.pusher.update(x, func() {
 		x.next++
+		x.sent = page.Reached
 		x.unsettled += len(value)
 		x.finished = !continues
 		x.current = page.Reached >= page.End

@@ -277,8 +277,8 @@ func (l *log) cut(index uint64) {
 }
 
 // expireCaches drops old recent batches and stalled uploads, and reports whether any of either are left.
-func (l *log) expireCaches(now time.Time) bool {
-	l.recent.expire(l.storage, now.Add(-recentTime))
+func (l *log) expireCaches(now time.Time, sentToAll uint64) bool {
+	l.recent.expire(l.storage, now, sentToAll)
 	l.dropUploads(func(u *upload) bool { return u.stalled(now) })
 	return len(l.recent.batches)+len(l.uploads) > 0
 }

@@ -8,6 +8,9 @@ import (
 const (
 	recentTime  = 5 * time.Second
 	recentBytes = 1 << 20
+	// awaitedTime replaces recentTime for a batch that a follower has yet to get. The slowest link needs about that
+	// long for recentBytes.
+	awaitedTime = 2 * time.Minute
 )
 
 // recentBatches caches a log's latest batches with their data, even if the log has dropped them. A reader that is
@@ -35,8 +38,14 @@ func (r *recentBatches) follow(index uint64) bool {
 	return len(r.batches) > 0 && r.batches[0].start <= index
 }
 
-func (r *recentBatches) expire(s *storage, before time.Time) {
-	r.dropWhile(s, func(b *batch) bool { return b.time.Before(before) })
+// expire drops the old batches. All followers have been sent the entries up to the index sent.
+func (r *recentBatches) expire(s *storage, now time.Time, sent uint64) {
+	r.dropWhile(s, func(b *batch) bool {
+		if b.end() > sent {
+			return now.Sub(b.time) > awaitedTime
+		}
+		return now.Sub(b.time) > recentTime
+	})
 }
 
 func (r *recentBatches) clear(s *storage) { r.dropWhile(s, func(*batch) bool { return true }) }

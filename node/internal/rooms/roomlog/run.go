@@ -22,7 +22,8 @@ func (s *Store) Run(ctx context.Context) {
 		case now := <-caches:
 			s.mu.Lock()
 			for l := range s.active {
-				if !l.expireCaches(now) {
+				stillActive := l.expireCaches(now, s.waits.sentToAll(l.room))
+				if !stillActive {
 					delete(s.active, l)
 				}
 			}

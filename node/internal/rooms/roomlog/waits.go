@@ -2,6 +2,7 @@ package roomlog
 
 import (
 	"context"
+	"math"
 	"sync"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
@@ -13,6 +14,9 @@ type Followers interface {
 	// Wake says that a read of a room's log may get another answer than before.
 	Wake(room string)
 	Follow(room string) bool
+	// SentToAll returns the index up to which every follower of a room's log has been sent its entries. Without
+	// followers it is math.MaxUint64.
+	SentToAll(room string) uint64
 }
 
 // SetFollowers tells the Store whom to wake.
@@ -81,6 +85,13 @@ type wait struct {
 
 func (all *waits) has(room string) bool {
 	return all.byRoom[room] != nil || all.followers != nil && all.followers.Follow(room)
+}
+
+func (all *waits) sentToAll(room string) uint64 {
+	if all.followers == nil {
+		return math.MaxUint64
+	}
+	return all.followers.SentToAll(room)
 }
 
 func (all *waits) join(room string) *wait {
