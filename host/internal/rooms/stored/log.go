@@ -151,18 +151,21 @@ func (l *Log) Info() roomwire.LogSummary { return *l.service.info.Load() }
 // Pending returns how many entries the node has neither stored nor refused.
 func (l *Log) Pending() int { return l.writer.pending() }
 
-// Rejoined resends the requests in flight, because a node that has restarted would never answer them.
+// Rejoined resends the requests from before this socket, because a node that has restarted would never answer them.
 func (l *Log) Rejoined() {
 	if l.room.Port.Node().Notifies {
-		l.service.repeat()
+		l.service.inFlight.repeatDoubted()
 	} else {
 		l.changed(layer.Recheck)
 	}
 }
 
 func (l *Log) changed(change layer.Change) {
-	if change == layer.Recheck { // the log service can lose a request while the room notices nothing
-		l.service.repeat()
+	switch change {
+	case layer.Up, layer.Down:
+		l.service.inFlight.doubt()
+	case layer.Recheck: // the log service can lose a request while the room notices nothing
+		l.service.inFlight.repeatAll()
 	}
 	if change.NeedsCheck() {
 		l.eachReader(func(r *reader) { r.pushes.doubt() })

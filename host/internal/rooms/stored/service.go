@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -32,23 +31,13 @@ type service struct {
 
 	writes, snapshots layer.Sequence // see post
 
-	mu        sync.Mutex
-	current   context.Context // ends at the next call of repeat, or with the membership
-	interrupt context.CancelFunc
+	inFlight attempts
 }
 
 func newService(room *Room, from string) *service {
 	s := &service{room: room, from: from, check: room.Secret.Check()}
 	s.to = "hyperty://" + room.Port.Self().Domain + "/" + roomwire.LogService
-	s.current, s.interrupt = context.WithCancel(room.Alive)
 	return s
-}
-
-func (s *service) repeat() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.interrupt()
-	s.current, s.interrupt = context.WithCancel(s.room.Alive)
 }
 
 // ended returns why a call with this context must stop, or nil.
@@ -105,7 +94,9 @@ func (s *service) callTracked(
 func (s *service) writeOnce(q roomwire.LogRequest, payload []byte, left func(whole bool)) (roomwire.LogAnswer, error) {
 	out := s.outgoing(q, payload)
 	out.Left = left
-	in, err := s.writes.Request(s.untilRepeat(), s.room.Port, out)()
+	attempt, end := s.inFlight.begin(s.room)
+	defer end()
+	in, err := s.writes.Request(attempt, s.room.Port, out)()
 	if err != nil {
 		return roomwire.LogAnswer{}, s.room.Explain(err)
 	}
@@ -119,12 +110,6 @@ func (s *service) read(in *layer.Incoming) (answer roomwire.LogAnswer, payload [
 	}
 	s.note(answer)
 	return answer, payload, nil
-}
-
-func (s *service) untilRepeat() context.Context {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.current
 }
 
 func (s *service) askInfo(ctx context.Context) error {
@@ -155,9 +140,9 @@ func (s *service) note(answer roomwire.LogAnswer) {
 
 // try sends the request once. It returns nil, nil if the caller should retry.
 func (s *service) try(ctx context.Context, q roomwire.LogRequest, out layer.Outgoing) (*layer.Incoming, error) {
-	attempt, cancel := context.WithCancel(s.untilRepeat())
-	defer cancel()
-	defer context.AfterFunc(ctx, cancel)()
+	attempt, end := s.inFlight.begin(s.room)
+	defer end()
+	defer context.AfterFunc(ctx, end)()
 	in, err := s.post(attempt, q, out)()
 	switch {
 	case err == nil:

@@ -119,6 +119,7 @@ class LogParts implements LogPart, ReaderContext {
     this.writer = new Writer(this.service, this.envelopes, !trim, (batch) => this.#share(batch));
     this.ownWriter = this.writer.id;
     this.#unwatch = port.watch((change) => {
+      if (change === "up" || change === "down") this.service.doubt();
       if (change === "recheck") this.service.repeat(); // the service can lose a request while the room notices nothing
       if (change === "up" || change === "recheck") this.#doubtPushes();
     });
@@ -166,8 +167,11 @@ class LogParts implements LogPart, ReaderContext {
   }
 
   rejoined(): void {
-    this.service.repeat();
-    if (!this.port.node().notifies) this.#doubtPushes();
+    if (!this.port.node().notifies) {
+      this.service.doubt();
+      this.#doubtPushes();
+    }
+    this.service.repeatDoubted();
   }
 
   #doubtPushes(): void {

@@ -63,6 +63,12 @@ export function readRequest(
   return { do: "read", run, index, marks, wait, tail: true, version: historyVersion };
 }
 
+interface Attempt {
+  interrupt(): void;
+  /** The request is older than the socket, so no notice says whether the node still has it. */
+  doubted: boolean;
+}
+
 /** Makes requests to the node's log service. All of them can be repeated, so it tries until it has an answer. */
 export class LogService {
   /** Undefined until the first answer. */
@@ -79,7 +85,7 @@ export class LogService {
   readonly #port: Port;
   readonly #from: string;
   readonly #room: { room: string; check: string | undefined };
-  readonly #interrupts = new Set<() => void>();
+  readonly #inFlight = new Set<Attempt>();
   readonly #progressed: () => void;
   readonly #writes: Sequence;
   readonly #snapshots: Sequence;
@@ -102,9 +108,20 @@ export class LogService {
     return info && { info, maxEntryBytes, end, version, unchecked };
   }
 
-  /** Repeats the requests in flight, which a node that has restarted would never answer. */
+  /** Notes that the socket has changed. */
+  doubt(): void {
+    for (const attempt of this.#inFlight) attempt.doubted = true;
+  }
+
+  /** Repeats the requests from before this socket, which a node that has restarted would never answer. */
+  repeatDoubted(): void {
+    for (const { doubted, interrupt } of this.#inFlight) if (doubted) interrupt();
+  }
+
+  /** Repeats all requests in flight. */
   repeat(): void {
-    for (const interrupt of [...this.#interrupts]) interrupt();
+    this.doubt();
+    this.repeatDoubted();
   }
 
   stop(error: HyrouteError): void {
@@ -157,17 +174,18 @@ export class LogService {
     return { from: this.#from, to: this.address, value, relayOnly: true };
   }
 
-  /** Waits for the reply to one try. Undefined if that may be lost. */
+  /** Waits for the reply to one try that was posted earlier. Undefined if that may be lost. */
   async adopt(posted: Promise<Incoming | undefined>): Promise<Answer | undefined> {
-    const reply = await this.#unlessInterrupted(posted);
+    const reply = await this.#unlessInterrupted(posted, true);
     return reply && this.#read(reply);
   }
 
   /** One try of a write. Undefined if the node has refused it. Throws if the outcome is unknown. */
   async writeOnce(request: Request, payload: Uint8Array, left: Outgoing["left"]): Promise<Answer | undefined> {
     try {
-      const answer = await this.adopt(this.post(request, payload, { left }));
-      if (!answer) throw new HyrouteError("aborted", "nobody waits for the answer");
+      const reply = await this.#unlessInterrupted(this.post(request, payload, { left }));
+      if (!reply) throw new HyrouteError("aborted", "nobody waits for the answer");
+      const answer = this.#read(reply);
       this.#progressed();
       return answer;
     } catch (cause) {
@@ -228,11 +246,11 @@ export class LogService {
     return new HyrouteError("refused", text, { reason: "unsupported" });
   }
 
-  #unlessInterrupted<T>(promise: Promise<T>): Promise<T | undefined> {
+  #unlessInterrupted<T>(promise: Promise<T>, doubted = !this.#port.node().connected): Promise<T | undefined> {
     return new Promise((resolve, reject) => {
-      const interrupt = (): void => resolve(undefined);
-      this.#interrupts.add(interrupt);
-      void promise.then(resolve, reject).then(() => this.#interrupts.delete(interrupt));
+      const attempt = { doubted, interrupt: () => resolve(undefined) };
+      this.#inFlight.add(attempt);
+      void promise.then(resolve, reject).then(() => this.#inFlight.delete(attempt));
     });
   }
 
