@@ -144,15 +144,11 @@ export class Session {
         this.#delivery.forget(member);
         this.#document.left(member, member.reason);
         if (member.reason === "left") this.storage?.release(member);
-        else {
-          this.storage?.refresh();
-          this.storage?.missed();
-        }
+        else this.storage?.missed();
         this.#awareness.forget((id) => id === member.id);
       }),
       room.on("gap", ({ member }) => {
         this.#document.missed(member);
-        // One member's gap follows a return to the room. A further read would repeat the entries that are on their way.
         if (!member) this.storage?.refresh();
         this.storage?.missed();
         // A gap can stand for leave events too.

@@ -17,8 +17,6 @@ const readBackTime = 5000;
 // On a long link, entries wait for their session's window to grow, while the socket shows no backlog. They get so many
 // round trips, and the time that the slowest link would need for them.
 const readBackRoundTrips = 16;
-// In milliseconds.
-const sameMoment = 50;
 const finalReasons = /^(?:log-damaged|log-deleted|wrong-secret)$/;
 
 export interface StorageHooks {
@@ -52,13 +50,13 @@ export class Storage {
   #begun = 0;
   #caughtUp = 0;
   #wanted = 0;
-  #begunAt = -Infinity;
   #progress = deferred();
   // The size of the log's entries when the last one was read.
   #readBytes = 0;
   #loading = true;
   // A read has reached the end since the last `suspend`.
   #following = false;
+  #suspended = false;
   #offeredContent = false;
   #promised = false;
   #leaving = false;
@@ -80,16 +78,20 @@ export class Storage {
     this.#opening = this.#open().catch((error) => this.#fail(error));
   }
 
-  /** Reads to the end again, because something may have been missed. */
+  /**
+   * Leads to `loaded`, after a return or a gap. Only after `suspend` does that take a new read, which would otherwise
+   * download again what is in flight.
+   */
   refresh(): void {
-    // The events of a return to the room come together, and one read serves all.
-    const hasJustBegun = this.#caughtUp < this.#begun && performance.now() < this.#begunAt + sameMoment;
-    if (!hasJustBegun) this.#readAgain();
+    if (this.#suspended) this.#readAgain();
+    else if (this.stored && this.#caughtUp === this.#begun) this.#reportLoaded();
+    this.#suspended = false;
   }
 
   /** Stops following until `refresh`. On a new socket, both reads would otherwise download what was missed. */
   suspend(): void {
     this.#following = false;
+    this.#suspended = true;
     if (this.#writer && this.#caughtUp === this.#begun) this.#reading.abort();
   }
 
@@ -205,7 +207,6 @@ export class Storage {
     if (this.#halted) return;
     this.#reading.abort();
     this.#reading = new AbortController();
-    this.#begunAt = performance.now();
     const { signal } = this.#reading;
     this.#follow(++this.#begun, signal).then(
       () => signal.aborted || this.halt(),
@@ -260,6 +261,10 @@ export class Storage {
     this.#following = true;
     this.#writer!.resume();
     if (this.#wanted > number) this.#read();
+    this.#reportLoaded();
+  }
+
+  #reportLoaded(): void {
     if (!this.#leaving) this.#hooks.loaded(this.log!.info.id !== 0);
   }
 
