@@ -80,8 +80,7 @@ export class Compactor {
 
   /** Forgets what was due, until the next `watch`. */
   pause(): void {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
+    this.#stopTimer();
     this.#turnAt = undefined;
   }
 
@@ -110,12 +109,19 @@ export class Compactor {
     this.#pause = Math.max(shortestPause, pausePerMeasuring * (performance.now() - began));
   }
 
+  #stopTimer(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+  }
+
   #check(): void {
-    const planned = this.#turnAt;
-    this.pause();
+    this.#stopTimer();
     this.#measure();
-    if (!this.#outgrown(whileEditing)) return;
-    this.#turnAt = planned ?? this.#nextTurn();
+    if (!this.#outgrown(whileEditing)) {
+      this.#turnAt = undefined;
+      return;
+    }
+    this.#turnAt ??= this.#nextTurn();
     if (performance.now() >= this.#turnAt) void this.#run(whileEditing);
     else this.watch();
   }
