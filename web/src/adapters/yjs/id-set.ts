@@ -49,6 +49,13 @@ export class IdSet {
     });
     return { insertions: spans.filter(({ start, end }) => start < end), deletions };
   }
+
+  /** What is left of a part without this set, which has its latest changes. */
+  before(part: Difference): Difference {
+    const spans = part.insertions.map((span) => ({ ...span, end: this.insertions.startOfRun(span.client, span.end) }));
+    const deletions = new RangeSet(part.deletions.ranges.filter((range) => !this.deletions.has(range)));
+    return { insertions: spans.filter(({ start, end }) => start < end), deletions };
+  }
 }
 
 export function isEmpty({ insertions, deletions }: Difference): boolean {

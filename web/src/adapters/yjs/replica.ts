@@ -104,17 +104,19 @@ export class Replica {
   }
 
   /**
-   * Encodes a part of the document, unless that is empty. For a recipient that `followsLog`, a large update leaves out
-   * what the log has.
+   * Encodes a part of the document, unless that is empty. A large update leaves out what its recipient gets anyway: the
+   * held changes, and what the log has if the recipient `followsLog`.
    */
   encode(part: Difference, followsLog: boolean): Uint8Array | undefined {
-    if (isEmpty(part)) return undefined;
-    const whole = encodeRanges(this.doc, part.insertions, part.deletions);
-    const stored = followsLog && whole.length > largeUpdate && this.#hooks.stored();
-    if (!stored) return whole;
-    this.#hooks.keptLog();
-    const rest = stored.lacks([{ insertions: part.insertions, deletions: part.deletions.ranges }]);
-    return this.encode(rest, false);
+    const whole = this.#encodeAll(part);
+    if (!whole || whole.length <= largeUpdate) return whole;
+    let rest = this.#held?.changes.before(part) ?? part;
+    const stored = followsLog && this.#hooks.stored();
+    if (stored) {
+      this.#hooks.keptLog();
+      rest = stored.lacks([{ insertions: rest.insertions, deletions: rest.deletions.ranges }]);
+    }
+    return rest === part ? whole : this.#encodeAll(rest);
   }
 
   broadcast(update: Uint8Array): void {
@@ -139,6 +141,10 @@ export class Replica {
   forgetHeld(): void {
     this.#held = undefined;
     clearInterval(this.#retryTimer);
+  }
+
+  #encodeAll(part: Difference): Uint8Array | undefined {
+    return isEmpty(part) ? undefined : encodeRanges(this.doc, part.insertions, part.deletions);
   }
 
   #share(update: Uint8Array, transaction: Transaction): void {
