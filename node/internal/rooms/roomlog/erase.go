@@ -139,6 +139,7 @@ func (e *erasure) plan() (p plan, err error) {
 		return p, err
 	}
 	e.logID = l.id
+	l.recent.clear(&s.storage) // it may have entries that the log has dropped
 	p.blob = s.loader.readerOf(l)
 	if e.request.User == "" {
 		err = e.planEntry(found, &p)

@@ -3,6 +3,7 @@ package roomlog
 import (
 	"container/list"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -278,6 +279,13 @@ func (l *log) cut(index uint64) {
 
 // expireCaches drops old recent batches and stalled uploads, and reports whether any of either are left.
 func (l *log) expireCaches(now time.Time, sentToAll uint64) bool {
+	// Only what a snapshot replaces is kept for a follower: not what was trimmed, and nothing that others need room for.
+	if l.snapshot.id == 0 {
+		sentToAll = max(sentToAll, l.start)
+	}
+	if l.storage.budget.Above(shortPercent) {
+		sentToAll = math.MaxUint64
+	}
 	l.recent.expire(l.storage, now, sentToAll)
 	l.dropUploads(func(u *upload) bool { return u.stalled(now) })
 	return len(l.recent.batches)+len(l.uploads) > 0
