@@ -21,6 +21,10 @@ export class IdSet {
     return { insertions: this.insertions.ranges, deletions: this.deletions.ranges };
   }
 
+  get isEmpty(): boolean {
+    return this.insertions.clients.size + this.deletions.clients.size === 0;
+  }
+
   add({ insertions, deletions }: Contents): void {
     for (const range of insertions) this.insertions.add(range);
     for (const range of deletions) this.deletions.add(range);

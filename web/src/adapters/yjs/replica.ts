@@ -110,7 +110,9 @@ export class Replica {
   encode(part: Difference, followsLog: boolean): Uint8Array | undefined {
     const whole = this.#encodeAll(part);
     if (!whole || whole.length <= largeUpdate) return whole;
-    let rest = this.#held?.changes.before(part) ?? part;
+    // The release leaves out what was received.
+    const held = this.#held?.received.isEmpty ? this.#held.changes : undefined;
+    let rest = held?.before(part) ?? part;
     const stored = followsLog && this.#hooks.stored();
     if (stored) {
       this.#hooks.keptLog();
