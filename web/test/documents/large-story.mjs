@@ -19,12 +19,6 @@ const cost = { step: 25_000, key: 600, entry: 80 };
 // What framing adds to a large transfer.
 const overhead = 1.1;
 
-/**
- * Counts the returns with offline edits in all stories. Those edits may cross a link twice, as when the node asks for a
- * request again, but only in a few returns.
- */
-export const returns = { all: 0, repeated: 0 };
-
 /** What a step may cost a member's link. @typedef {{ up: number, down: number }} Budget */
 
 export class LargeStory {
@@ -40,8 +34,6 @@ export class LargeStory {
   #snapshots = [];
   /** @type {Breach | undefined} */
   #breach;
-  /** The size of the latest offline edits, and the step that has brought them. */
-  #offline = { size: 0, step: 0, repeated: false };
   #dice;
 
   /**
@@ -119,13 +111,8 @@ export class LargeStory {
     const [who, budget] = [this.#visitors.indexOf(visitor), this.#budgets.get(visitor)];
     if (errors.length > 0) throw new Breach("other", `${who} got ${errors}`);
     if (version !== current) return;
-    const excess = Math.max(up - budget.up, down - budget.down);
-    const offline = this.#offline;
-    // A second copy can still be on its way in the next step.
-    if (excess > (this.trace.length <= offline.step + 1 ? offline.size : 0))
+    if (up > budget.up || down > budget.down)
       throw new Breach("bytes", `${who} has moved ${up}/${down} bytes up/down, not ${budget.up}/${budget.down}`);
-    if (excess > 0 && !offline.repeated) returns.repeated++;
-    offline.repeated ||= excess > 0;
     if (longestSave > maxSaveTime) throw new Breach("wait", `an edit of ${who} was unsaved for ${longestSave} ms`);
   }
 
@@ -301,8 +288,6 @@ export class LargeStory {
     const size = Math.max(0, Y.encodeStateAsUpdate(doc).length - before);
     this.#allow([visitor], { up: size });
     this.#allow(this.#visitors, { down: size });
-    this.#offline = { size, step: this.trace.length, repeated: false };
-    returns.all++;
   }
 
   /** Waits until all have and have saved all edits, and no snapshot is on its way. */

@@ -6,7 +6,6 @@
 // A third as many run with large documents.
 import { parseArgs } from "node:util";
 import { exceptions } from "../../../internal/testbed/thrower.mjs";
-import { returns } from "./large-story.mjs";
 import { runCrowds, runLarge, runLinks, runSeeds } from "./model.mjs";
 import { kills, stages } from "./site.mjs";
 import { chats } from "./slow-story.mjs";
@@ -17,7 +16,6 @@ const seedsForAllStages = 500;
 // Among the other parts, large documents get fewer seeds, because each takes seconds of CPU time.
 const seedsPerLargeOne = 10;
 const maxLateShare = 0.003;
-const maxRepeatedShare = 0.05;
 const options = {
   only: { type: "string" },
   release: { type: "string", multiple: true, default: [] },
@@ -70,8 +68,6 @@ if ((flags.only ?? "large") === "large") {
   const count = flags.only ? seeds : Math.ceil(seeds / seedsPerLargeOne);
   const ended = (breach) => breach && show(breach);
   await runLarge(first, count, { releases, width: Math.ceil(width / 3), ended });
-  console.log(`${returns.repeated} of ${returns.all} returns carried offline edits twice`);
-  if (returns.repeated > Math.ceil(maxRepeatedShare * returns.all)) byRule.twice ??= returns.repeated;
   console.log(`${count} seeds with large documents, breaches: ${JSON.stringify(byRule)}`);
 }
 if (stages.length > 0) console.log(`kills while moving logs: ${JSON.stringify(kills)}`);
