@@ -12,7 +12,7 @@ test("the turns begin anew after another member's snapshot, even if the timer ha
   const read = t.mock.fn(() => []);
   const log = { info: { snapshotBytes: 0, entryBytes: 0, entries: 0 }, read };
   let rank = 1;
-  const hooks = { rank: () => rank, readBack: async () => undefined, failed: assert.ifError };
+  const hooks = { rank: () => rank, setCompacting() {}, readBack: async () => undefined, failed: assert.ifError };
   const compactor = new Compactor(log as never, { doc: new Doc(), stored: {} } as never, false, hooks);
   const noteEntries = (entries: number): void => {
     log.info.entries = entries;
@@ -39,15 +39,15 @@ test("two members agree on who is first, also while one of them is not ready", (
   const members = [{ id: "older" }, { id: "returned" }];
   for (const slowness of [6, 7, 8]) {
     const statuses = [
-      { ready: true, stores: true, slowness: 7 },
-      { ready: false, stores: true, slowness },
+      { ready: true, stores: true, compacts: false, slowness: 7 },
+      { ready: false, stores: true, compacts: false, slowness },
     ];
     const ranks = members.map((self, index) => {
       const peers = new Peers({ members, self } as never);
       const other = peers.of(members[1 - index] as never);
+      other.setStatus({ ...statuses[1 - index], compacts: true } as never, 0, false);
+      assert.equal(peers.rank(statuses[index]!.slowness), 1, "the other has begun before it heard of this one");
       other.setStatus(statuses[1 - index] as never, 0, false);
-      assert.equal(peers.rank(statuses[index]!.slowness), 1, "the other has not heard of it, and does not wait");
-      other.informed = true;
       return peers.rank(statuses[index]!.slowness);
     });
     assert.deepEqual(ranks, slowness < 7 ? [1, 0] : [0, 1]);

@@ -3,7 +3,7 @@ import type { Timer } from "../../base/async.ts";
 import { slowestRate } from "../../base/backlog.ts";
 import type { RoomLog, RoomLogItem } from "../../index.ts";
 import { clocksOf, contentsOfDocument, holdsBack } from "./contents.ts";
-import { historyOf } from "./log-entries.ts";
+import { historyOf, largeUpdate } from "./log-entries.ts";
 import { indexOf } from "./log-state.ts";
 import { makeSnapshot, readAll, type Snapshot } from "./snapshot.ts";
 import type { Unsaved } from "./unsaved.ts";
@@ -28,6 +28,8 @@ interface Allowance {
 export interface CompactorHooks {
   /** How many members would compact before this one. */
   rank(): number;
+  /** Tells the other members, because one that has just joined or returned may put itself first too. */
+  setCompacting(compacts: boolean): void;
   /** Resolves when `done` is true, or when a new read has reached the log's end. */
   readBack(done: () => boolean): Promise<void>;
   failed(error: unknown): void;
@@ -140,6 +142,7 @@ export class Compactor {
   async #compactOrBackOff(allowance: Allowance): Promise<void> {
     // Another member may compact during any of these steps.
     const isDue = (): boolean => this.#outgrown(allowance);
+    this.#hooks.setCompacting(this.#size > largeUpdate);
     try {
       let snapshot = await this.#snapshotFromCopy();
       if (!snapshot && isDue()) snapshot = await this.#snapshotFromLog();
@@ -149,6 +152,7 @@ export class Compactor {
       this.#turnAt = this.#nextTurn() + this.#turnLength;
       this.#hooks.failed(error);
     }
+    this.#hooks.setCompacting(false);
   }
 
   /**

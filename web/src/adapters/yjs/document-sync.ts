@@ -54,6 +54,7 @@ export class DocumentSync {
   #blocked: Uint8Array[] = [];
   // It is taken once, so that all members see the same order.
   #slowness: number | undefined;
+  #compacts = false;
   #writes = false;
   #synced = false;
   // The document has been compared with a source since the start, or since the last gap.
@@ -237,6 +238,13 @@ export class DocumentSync {
     if (!this.#stopped) this.#sendStatus(undefined, { refused: true });
   }
 
+  /** Tells the others whether this member is compacting the log. */
+  setCompacting(compacts: boolean): void {
+    if (compacts === this.#compacts) return;
+    this.#compacts = compacts;
+    if (!this.#stopped) this.#sendStatus(undefined, {});
+  }
+
   #receivePlain(peer: Peer, packet: Packet): void {
     peer.usesNotes ??= false;
     if (packet.kind === Kind.pull) this.#hooks.show(peer.member);
@@ -323,10 +331,9 @@ export class DocumentSync {
 
   #sendStatus(to: Peer | undefined, flags: Partial<Status>): void {
     const { stores } = this.#hooks;
-    const status = encodeStatus({ ready: this.#ready, stores, slowness: stores ? this.#ownSlowness : 0, ...flags });
-    if (!this.#writes) return;
-    this.#channel.send(Kind.status, status, to?.member, { count: this.#replica.count });
-    for (const peer of to ? [to] : this.#peers.all) peer.informed = true;
+    const slowness = stores ? this.#ownSlowness : 0;
+    const status = encodeStatus({ ready: this.#ready, stores, compacts: this.#compacts, slowness, ...flags });
+    if (this.#writes) this.#channel.send(Kind.status, status, to?.member, { count: this.#replica.count });
   }
 
   get #ownSlowness(): number {

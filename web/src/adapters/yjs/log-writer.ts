@@ -15,7 +15,7 @@ const longestRetry = 30_000;
 const compactionOnLeaving = 5000;
 const roundsOnLeaving = 10;
 
-export interface WriterHooks extends Pick<CompactorHooks, "rank" | "readBack"> {
+export interface WriterHooks extends Omit<CompactorHooks, "failed"> {
   /** Resolves when a new read has reached the log's end. */
   catchUp(): Promise<void>;
   /** The node has refused an entry. */

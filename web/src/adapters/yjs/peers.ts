@@ -11,8 +11,6 @@ export class Peer {
   usesNotes: boolean | undefined;
   /** Its latest status. */
   status: Status | undefined;
-  /** It has been sent a status of this member. */
-  informed = false;
   /** It came with a `join` event. */
   joinedLater = false;
   /** It has been apart from this member, so it may have updates of members that are gone. */
@@ -124,16 +122,17 @@ export class Peers {
 
   /**
    * How many members compact the log before this one: those with a faster uplink, and older ones with an equal one.
-   * They count even while they are not ready, as after a return, because they count themselves then. One that was
-   * never told of this member's uplink does not wait for it.
+   * They count even while they are not ready, as after a return, because they count themselves then. So does one that
+   * has begun already, perhaps before it heard of this member.
    */
   rank(slowness: number): number {
     const { members, self } = this.#room;
     const place = members.findIndex(({ id }) => id === self.id);
     const isBefore = ({ id }: Member, index: number): boolean => {
       const peer = this.#byId.get(id);
-      const other = peer?.writes && peer.status?.slowness;
-      return !!other && (!peer?.informed || other < slowness || (other === slowness && index < place));
+      if (!peer?.writes || !peer.status?.slowness) return false;
+      const { compacts, slowness: other } = peer.status;
+      return compacts || other < slowness || (other === slowness && index < place);
     };
     return members.filter(isBefore).length;
   }

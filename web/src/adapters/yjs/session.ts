@@ -80,6 +80,7 @@ export class Session {
         loaded: (found) => this.#document.load(found),
         othersStore: () => this.#document.log.othersStore,
         rank: () => this.#document.rank,
+        setCompacting: (compacts) => this.#document.setCompacting(compacts),
         withdrawPromises: () => this.#document.withdrawPromises(),
         failed: hooks.failed,
         unusable: hooks.closed,

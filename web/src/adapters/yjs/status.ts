@@ -12,6 +12,8 @@ export interface Status {
   readonly complete: boolean;
   /** The node has refused the sender's entry, so nobody should wait for the updates that it `saves`. */
   readonly refused: boolean;
+  /** The sender is compacting the log, so it comes before every other member. */
+  readonly compacts: boolean;
   /** From 1, which is the fastest uplink. It is 0 if the sender takes no turn at compacting the log. */
   readonly slowness: number;
 }
@@ -20,7 +22,7 @@ export interface Status {
 const shortQueue = 50;
 
 // From the lowest bit up.
-const flags = ["ready", "stores", "confirm", "complete", "refused"] as const;
+const flags = ["ready", "stores", "confirm", "complete", "refused", "compacts"] as const;
 
 export function encodeStatus(status: Partial<Status>): Uint8Array {
   const bits = flags.reduce((bits, flag, index) => (status[flag] ? bits | (1 << index) : bits), 0);

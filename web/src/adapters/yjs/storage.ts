@@ -4,6 +4,7 @@ import { slowestRate } from "../../base/backlog.ts";
 import type { HyrouteError } from "../../base/errors.ts";
 import type { Member, Room, RoomLog, RoomLogItem } from "../../index.ts";
 import { AwaitedEntries } from "./awaited-entries.ts";
+import type { CompactorHooks } from "./compactor.ts";
 import type { IdSet } from "./id-set.ts";
 import { encodeRanges, isEssential, largeUpdate } from "./log-entries.ts";
 import { LogWriter } from "./log-writer.ts";
@@ -19,15 +20,13 @@ const readBackTime = 5000;
 const readBackRoundTrips = 16;
 const finalReasons = /^(?:log-damaged|log-deleted|wrong-secret)$/;
 
-export interface StorageHooks {
+export interface StorageHooks extends Pick<CompactorHooks, "rank" | "setCompacting"> {
   /** The content of a new document. Undefined if there is none, or if the document has been loaded before. */
   initialContent(): Promise<Doc> | undefined;
   /** The document has all that is stored. `found` is false if there is no log. It comes again after `refresh`. */
   loaded(found: boolean): void;
   /** Whether another member would store any edit before this one has to. */
   othersStore(): boolean;
-  /** How many members would compact the log before this one. */
-  rank(): number;
   /** The node has refused an entry, so the others must not wait for it. */
   withdrawPromises(): void;
   failed(error: HyrouteError): void;
@@ -160,6 +159,7 @@ export class Storage {
       readBack: (done) => this.#readBack(done),
       catchUp: () => this.#catchUp(),
       rank: this.#hooks.rank,
+      setCompacting: this.#hooks.setCompacting,
       refused: () => this.#withdrawPromises(),
       failed: (error) => (finalReasons.test(error.reason ?? "") ? this.#fail(error) : this.#hooks.failed(error)),
     });
