@@ -5,11 +5,17 @@ let stalled = 0;
 let lastTick = performance.now();
 setInterval(() => {
   const now = performance.now();
-  stalled += Math.max(0, now - lastTick - 2 * tickTime);
+  stalled += stallUntil(now);
   lastTick = now;
 }, tickTime).unref();
 
-/** In milliseconds. */
+/** @param {number} now */
+function stallUntil(now) {
+  return Math.max(0, now - lastTick - 2 * tickTime);
+}
+
+/** In milliseconds. After a stall, sockets may be read before the timer runs. */
 export function unstalledNow() {
-  return performance.now() - stalled;
+  const now = performance.now();
+  return now - stalled - stallUntil(now);
 }
