@@ -55,14 +55,7 @@ func (ix *bindingIndex) find(filter string, pattern bool, s address.Syntax) *bin
 	if !pattern {
 		return ix.exact[filter]
 	}
-	n := &ix.patterns.root
-	for _, word := range s.Split(filter) {
-		n = ix.patterns.child(n, word)
-		if n == nil {
-			return nil
-		}
-	}
-	return n.value
+	return ix.patterns.get(s.Split(filter))
 }
 
 func (ix *bindingIndex) closeIfUnused(set *bindingSet, filter string) {

@@ -29,6 +29,18 @@ func (t *trie[T]) child(n *trieNode[T], word string) *trieNode[T] {
 	return t.edges[trieEdge[T]{n, word}]
 }
 
+// get returns the value for exactly these words, or nil.
+func (t *trie[T]) get(words []string) *T {
+	n := &t.root
+	for _, word := range words {
+		n = t.child(n, word)
+		if n == nil {
+			return nil
+		}
+	}
+	return n.value
+}
+
 // insert returns the node for words, creating it if necessary. The caller must give it a value.
 func (t *trie[T]) insert(words []string) *trieNode[T] {
 	if t.edges == nil {
