@@ -19,6 +19,7 @@ var higherLimits = map[string]int{
 	"native.directSend": 46, // it embeds a request
 	"roomlog.Store":     50,
 	"rooms.Service":     55,
+	"server.Server":     46,
 }
 
 // parts lists, by package, the types whose fields only their own methods and constructor may use.

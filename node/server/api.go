@@ -31,11 +31,10 @@ func (s *Server) withAPI(running context.Context, next http.Handler) http.Handle
 		}
 		return forwarder.To(term)
 	}
-	pages := newPageGuard(s)
 	return &httpapi.Front{
 		Enabled: s.ServesAPI, Reads: s.config.Console != nil, Owner: owner, Origins: s.config.Origins, Next: next,
 		Auth: s.services.Auth, Budget: s.services.Budget,
-		HasLogins: pages.hasLogins, CheckName: pages.checkName, PageRefused: pages.logRefusedPage,
+		HasLogins: s.hasLogins, CheckName: s.checkName, PageRefused: s.logRefusedPage,
 	}
 }
 

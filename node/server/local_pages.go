@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"sync/atomic"
 
 	"github.com/hyroute/hyroute/node/internal/origins"
 )
@@ -18,27 +17,16 @@ var (
 		"localhost; list other hosts in --origins, or have your proxy set X-Forwarded-For")
 )
 
-// A pageGuard decides which pages a node without logins serves.
-type pageGuard struct {
-	config   *Config
-	settings *atomic.Pointer[settings]
-	observer *observer
-}
-
-func newPageGuard(s *Server) pageGuard {
-	return pageGuard{config: &s.config, settings: &s.settings, observer: s.observer}
-}
-
 // onlyLocalPages keeps other sites away from the WebSockets and the console of a node that is meant for one computer.
 // Loopback alone does not, because the developer's browser runs their scripts.
-func (g pageGuard) onlyLocalPages(next http.Handler) http.Handler {
+func (s *Server) onlyLocalPages(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var err error
 		switch {
 		case origins.IsWebSocket(r):
-			err = g.checkSocket(r)
-		case g.config.Console != nil && strings.HasPrefix(r.URL.Path+"/", consolePath+"/"):
-			err = g.checkName(r)
+			err = s.checkSocket(r)
+		case s.config.Console != nil && strings.HasPrefix(r.URL.Path+"/", consolePath+"/"):
+			err = s.checkName(r)
 		}
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusForbidden)
@@ -49,35 +37,35 @@ func (g pageGuard) onlyLocalPages(next http.Handler) http.Handler {
 }
 
 // checkSocket returns and logs why a page may not open a WebSocket.
-func (g pageGuard) checkSocket(r *http.Request) error {
-	if r.Header.Get("Origin") == "" || !g.servesOnlyLocally(r) { // a browser names the page of every WebSocket
+func (s *Server) checkSocket(r *http.Request) error {
+	if r.Header.Get("Origin") == "" || !s.servesOnlyLocally(r) { // a browser names the page of every WebSocket
 		return nil
 	}
 	switch {
 	case origins.IsLocalPage(r):
 		return nil
 	case origins.IsOwnHost(r):
-		return g.checkName(r)
+		return s.checkName(r)
 	}
-	g.logRefusedPage(r, errForeignPage)
+	s.logRefusedPage(r, errForeignPage)
 	return errForeignPage
 }
 
 // checkName returns and logs why a request, which may be a page's, is not served under its host name.
-func (g pageGuard) checkName(r *http.Request) error {
+func (s *Server) checkName(r *http.Request) error {
 	mayBePage := r.Header.Get("Origin") != "" || r.Method == http.MethodGet || r.Method == http.MethodHead
-	if !mayBePage || !g.servesOnlyLocally(r) || origins.HasLocalName(r, g.config.Domain) {
+	if !mayBePage || !s.servesOnlyLocally(r) || origins.HasLocalName(r, s.config.Domain) {
 		return nil
 	}
-	g.logRefusedPage(r, errForeignName)
+	s.logRefusedPage(r, errForeignName)
 	return errForeignName
 }
 
 // servesOnlyLocally reports whether nothing but loopback protects the node from a request, and nothing shows that the
 // operator has published the node.
-func (g pageGuard) servesOnlyLocally(r *http.Request) bool {
-	c := g.config
-	if len(c.Origins) > 0 || g.hasLogins() || isPublicURL(c.PublicURL) {
+func (s *Server) servesOnlyLocally(r *http.Request) bool {
+	c := &s.config
+	if len(c.Origins) > 0 || s.hasLogins() || isPublicURL(c.PublicURL) {
 		return false
 	}
 	listen := c.Listen
@@ -93,13 +81,13 @@ func isPublicURL(text string) bool {
 }
 
 // hasLogins reports whether queues, topics and rooms need a login.
-func (g pageGuard) hasLogins() bool {
-	settings := g.settings.Load()
+func (s *Server) hasLogins() bool {
+	settings := s.settings.Load()
 	return len(settings.Users) > 0 || settings.Auth.Restricted()
 }
 
 // logRefusedPage warns, because a browser hides the response from the page.
-func (g pageGuard) logRefusedPage(r *http.Request, cause error) {
-	g.observer.warn("page", 1, "page refused",
+func (s *Server) logRefusedPage(r *http.Request, cause error) {
+	s.observer.warn("page", 1, "page refused",
 		"origin", loggedName(r.Header.Get("Origin")), "host", loggedName(r.Host), "remote", r.RemoteAddr, "error", cause)
 }
