@@ -8,7 +8,7 @@ import { keyOf, type Peer, Peers } from "./peers.ts";
 import { PlainSync } from "./plain-sync.ts";
 import { Replica, type ReplicaHooks } from "./replica.ts";
 import { SourceSearch } from "./source-search.ts";
-import { decodeStatus, encodeStatus, type Status, slownessOf } from "./status.ts";
+import { decodeStatus, encodeStatus, OwnTurn, type Status } from "./status.ts";
 import { blockedUpdates } from "./summary.ts";
 
 // As many as a room remembers.
@@ -44,6 +44,7 @@ export class DocumentSync {
   readonly #comparisons: Comparisons;
   readonly #search: SourceSearch;
   readonly #plain: PlainSync;
+  readonly #turn: OwnTurn;
   // The requests that came before this member could answer them.
   readonly #deferred = new Map<Peer, Note>();
   // The IDs of the members that may return.
@@ -52,9 +53,6 @@ export class DocumentSync {
   #repairDue: string[] | undefined;
   // What the application's document held back at the start.
   #blocked: Uint8Array[] = [];
-  // It is taken once, so that all members see the same order.
-  #slowness: number | undefined;
-  #compacts = false;
   #writes = false;
   #synced = false;
   // The document has been compared with a source since the start, or since the last gap.
@@ -68,6 +66,7 @@ export class DocumentSync {
     this.#channel = channel;
     this.#hooks = hooks;
     this.#peers = new Peers(room);
+    this.#turn = new OwnTurn(room);
     this.#replica = new Replica(room, channel, doc, origin, {
       ...hooks,
       passesOnLog: () => this.log.passesOn,
@@ -108,7 +107,7 @@ export class DocumentSync {
 
   /** How many members would compact the log before this one. */
   get rank(): number {
-    return this.#peers.rank(this.#ownSlowness);
+    return this.#peers.rank(this.#turn.slowness);
   }
 
   /** Whether some changes wait for their broadcast. */
@@ -240,8 +239,8 @@ export class DocumentSync {
 
   /** Tells the others whether this member is compacting the log. */
   setCompacting(compacts: boolean): void {
-    if (compacts === this.#compacts) return;
-    this.#compacts = compacts;
+    if (compacts === this.#turn.compacts) return;
+    this.#turn.compacts = compacts;
     if (!this.#stopped) this.#sendStatus(undefined, {});
   }
 
@@ -331,14 +330,9 @@ export class DocumentSync {
 
   #sendStatus(to: Peer | undefined, flags: Partial<Status>): void {
     const { stores } = this.#hooks;
-    const slowness = stores ? this.#ownSlowness : 0;
-    const status = encodeStatus({ ready: this.#ready, stores, compacts: this.#compacts, slowness, ...flags });
+    const slowness = stores ? this.#turn.slowness : 0;
+    const status = encodeStatus({ ready: this.#ready, stores, compacts: this.#turn.compacts, slowness, ...flags });
     if (this.#writes) this.#channel.send(Kind.status, status, to?.member, { count: this.#replica.count });
-  }
-
-  get #ownSlowness(): number {
-    this.#slowness ??= slownessOf(this.#room.progress());
-    return this.#slowness;
   }
 
   #resume(): void {

@@ -35,8 +35,25 @@ export function decodeStatus([bits = 0, slowness = 0]: Uint8Array): Status {
   return { ...Object.fromEntries(entries), slowness };
 }
 
+/** What a member's status says of its turn to compact the log. */
+export class OwnTurn {
+  compacts = false;
+  readonly #room: Room;
+  #slowness: number | undefined;
+
+  constructor(room: Room) {
+    this.#room = room;
+  }
+
+  /** It is taken once, so that all members see the same order. */
+  get slowness(): number {
+    this.#slowness ??= slownessOf(this.#room.progress());
+    return this.#slowness;
+  }
+}
+
 /** Grows by two when the time for an upload doubles, so that similar links count as equal. */
-export function slownessOf({ roundTrip, packetSize }: ReturnType<Room["progress"]>): number {
+function slownessOf({ roundTrip, packetSize }: ReturnType<Room["progress"]>): number {
   const secondsPerMegabyte = (1000 * (roundTrip + shortQueue)) / (4 * packetSize);
   return 1 + Math.round(2 * Math.log2(1 + secondsPerMegabyte));
 }
