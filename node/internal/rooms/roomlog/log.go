@@ -279,7 +279,7 @@ func (l *log) cut(index uint64) {
 
 // expireCaches drops old recent batches and stalled uploads, and reports whether any of either are left.
 func (l *log) expireCaches(now time.Time, sentToAll uint64) bool {
-	// Only what a snapshot replaces is kept for a follower: not what was trimmed, and nothing that others need room for.
+	// No follower holds on to trimmed entries, or to memory that other clients need.
 	if l.snapshot.id == 0 {
 		sentToAll = max(sentToAll, l.start)
 	}
