@@ -1,6 +1,7 @@
 package session
 
 import (
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -214,6 +215,51 @@ func TestReturnedMessagesFollowAMovedAddress(t *testing.T) {
 		p.run(0)
 		p.expect(2, Unsent, false)
 		p.expect(3, Unsent, false)
+	}
+}
+
+// The peer takes some of a stream's first messages and leaves, and the node returns the others. All of them left in
+// long frames, except those that were sent after the sender had read the peer's acknowledgement.
+func TestReturnedOpeningFramesFollowAMovedAddress(t *testing.T) {
+	for seed := range uint64(200) {
+		dice := rand.New(rand.NewPCG(seed, 0))
+		acknowledged := 1 + uint64(dice.IntN(3))
+		unacknowledged := acknowledged + uint64(dice.IntN(2))
+		long := unacknowledged + 1 + uint64(dice.IntN(3))
+		last := long + uint64(dice.IntN(3))
+
+		p := newPair(t)
+		var returned []letter
+		for msg := uint64(1); msg <= last; msg++ {
+			p.offer(Message{Msg: msg, To: healthy, Size: 10})
+			if msg > unacknowledged {
+				returned = append(returned, p.mail[len(p.mail)-1])
+			}
+			if msg > acknowledged {
+				p.mail = p.mail[:len(p.mail)-1]
+			}
+			if msg == long {
+				p.until(p.now + 200)
+			}
+		}
+		for _, l := range returned {
+			p.sides[0].Returned(relayStub, 1, frame.NoticeNoRuntime, l.head[:min(frame.NoticeHead, len(l.head))])
+			p.sides[0].Notice(relayStub, 1, frame.NoticeNoRuntime)
+		}
+		p.run(0)
+		p.sides[0].Moved(p.urls[1], healthy)
+		p.run(0)
+
+		for msg := uint64(1); msg <= last; msg++ {
+			switch {
+			case msg <= acknowledged:
+				p.expect(msg, Delivered, false)
+			case unacknowledged == acknowledged || msg > long:
+				p.expect(msg, Unsent, false)
+			default: // the quotes do not show which of the long frames the peer got
+				p.expect(msg, ExpiredNoRuntime, true)
+			}
+		}
 	}
 }
 

@@ -1,6 +1,10 @@
 package session
 
-import "github.com/hyroute/hyroute/runtime/frame"
+import (
+	"math/bits"
+
+	"github.com/hyroute/hyroute/runtime/frame"
+)
 
 const (
 	probePause     = 100         // ms before a probe that may be lost is repeated; doubles
@@ -17,11 +21,17 @@ type restartProbe struct {
 	returned uint64 // first chunk whose only copy the node returned; no later message was delivered. 0: none
 	through  uint64 // end of the consecutive chunks, starting at returned, whose only copy the node returned
 	frames   uint64 // frames with chunks that this stream sent and the node did not return
+	opening  openingFrames
 }
 
 func (p *restartProbe) setPending(pending bool) { p.pending = pending }
 
-func (p *restartProbe) countFrame() { p.frames++ }
+func (p *restartProbe) countFrame(h *frame.Header) {
+	p.frames++
+	if h.Long {
+		p.opening.add(h.First, h.First+uint64(len(h.Chunks))-1)
+	}
+}
 
 func (p *restartProbe) repeatAt(at uint64) {
 	p.at = at
@@ -123,6 +133,8 @@ func (out *sendHalf) noteReturned(q frame.Quote, barred bool) {
 		if x.frames == 0 && !barred { // hold the chunks, because each repeat would put them in doubt until its return
 			x.returned = out.seen + 1
 			x.through = out.next - 1
+		} else if x.resent == 0 && !barred {
+			x.returnedOpening(out.seen)
 		}
 	case barred:
 	case q.Tag != out.handshake.tag().out || q.First <= max(x.resent, out.seen) || q.Last >= out.next:
@@ -132,4 +144,44 @@ func (out *sendHalf) noteReturned(q frame.Quote, barred bool) {
 	case q.First == x.through+1:
 		x.through = q.Last
 	}
+}
+
+// returnedOpening records that the node returned a long frame, while no chunk has been sent twice.
+func (p *restartProbe) returnedOpening(seen uint64) {
+	last := p.opening.countReturned(seen)
+	if last != 0 {
+		p.returned = seen + 1
+		p.through = last
+	}
+}
+
+// openingFrames counts the returns among the long frames with which a stream begins. A NOTICE quotes no chunk numbers
+// of a long frame, so these are known only once the node has returned as many frames as the peer has not seen.
+//
+// Bit n is set if chunk n ends such a frame, and no return has been counted for it.
+type openingFrames uint64
+
+// add records a long frame. One that does not follow the others, or that ends past chunk 63, ends the count.
+func (o *openingFrames) add(first, last uint64) {
+	next := uint64(max(bits.Len64(uint64(*o)), 1))
+	if first != next || last > 63 {
+		*o = 0
+		return
+	}
+	*o |= 1 << last
+}
+
+// countReturned counts a return for the oldest frame that the peer has not seen. If that was the last frame, it returns
+// the frame's last chunk, and otherwise 0.
+func (o *openingFrames) countReturned(seen uint64) (last uint64) {
+	unseen := uint64(*o) >> seen >> 1
+	if unseen == 0 {
+		return 0
+	}
+	last = seen + 1 + uint64(bits.TrailingZeros64(unseen))
+	*o &^= 1 << last
+	if bits.OnesCount64(unseen) > 1 {
+		return 0
+	}
+	return last
 }

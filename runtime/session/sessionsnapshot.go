@@ -103,6 +103,7 @@ func (x *sessionIndex) snapshotSession(c *snapshot.Codec, s *Session) {
 			c.Bool(v)
 		}
 		x.setOverLimit(s, overLimit)
+		c.Uint64((*uint64)(&out.probe.opening))
 	}
 	out.flows.snapshot(c)
 	tx.snapshotPaths(c)

@@ -82,7 +82,7 @@ func (tx *transmitter) sendChunks(v *env, pt *path) int {
 	// A retransmission has neither flag: the peer may have restarted as an earlier release, which drops such a frame.
 	h.AckLater = !repeats && tx.mayAckLater(v, &h)
 	h.AckNow = !repeats && !h.AckLater && tx.out.waitsOnlyFor(&h)
-	tx.out.probe.countFrame()
+	tx.out.probe.countFrame(&h)
 	s.peer.chunkMoved(v, &h)
 	wasLazy := tx.lazy != 0
 	tx.lazy.note(&h)
