@@ -112,9 +112,10 @@ export interface BrowsableQueue<T = unknown> extends Queue<T> {
   browse(options?: BrowseOptions): AsyncIterable<Delivered<T>>;
   /**
    * Sends a value, and resolves with the answer that a consumer gives with `reply`. Rejects with `no-answer` at the
-   * deadline. A request that no consumer has begun by then expires.
+   * deadline. A request that no consumer has begun by then expires. A runtime's queue always has this method, but a
+   * test double need not.
    */
-  request<Answer = unknown>(value: T, options?: QueueRequestOptions): Promise<Delivered<Answer>>;
+  request?<Answer = unknown>(value: T, options?: QueueRequestOptions): Promise<Delivered<Answer>>;
   consume(handler: (message: QueueMessage<T>) => unknown, options?: ConsumeOptions): Promise<Consumer>;
 }
 
@@ -130,9 +131,10 @@ export interface QueueRequestOptions extends Omit<PublishOptions, "replyTo" | "c
 export interface QueueMessage<T = unknown> extends Delivered<T> {
   /**
    * Sends an answer to `replyTo`, with the message's `correlationId`, or else its `messageId`. Rejects with
-   * `bad-address` if there is no `replyTo`, but not if the caller has gone.
+   * `bad-address` if there is no `replyTo`, but not if the caller has gone. A runtime's message always has this method,
+   * but a test double's need not.
    */
-  reply(value: unknown, options?: PublishOptions): Promise<void>;
+  reply?(value: unknown, options?: PublishOptions): Promise<void>;
 }
 
 /** A topic on the node: each message goes to every subscriber. */

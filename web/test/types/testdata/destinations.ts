@@ -12,6 +12,10 @@ me.queue("news"); // TS2345
 orders.consume(({ value }) => same<typeof value, Order>(true));
 orders.consume(({ value }: { value: string }) => value); // TS2345
 for await (const { value } of orders.browse()) same<typeof value, Order>(true);
+const answer = await orders.request!<number>({ id: 1 });
+same<typeof answer.value, number>(true);
+orders.consume((message) => message.reply?.(message.value.id));
+orders.request?.({ id: "1" }); // TS2322
 (me as Runtime).queue("replies").send(1);
 export const untyped: Queue = orders;
 

@@ -114,8 +114,7 @@ async function consume(handler: hyroute.Handler) {
 }
 export const queue: hyroute.Queue = { address: async () => text, send: nothing, consume };
 export const topic: hyroute.Topic = { address: async () => text, publish: nothing, subscribe: consume };
-// The one exception to the rule: these two members break a double of 0.8.0, as docs/upgrading.md says.
-export const browsable: Omit<hyroute.BrowsableQueue, "request" | "consume"> = { ...queue, browse: none };
+export const browsable: hyroute.BrowsableQueue = { ...queue, browse: none };
 
 // Streams and files.
 export const progress: hyroute.StreamProgress = { bytes: 1, size: undefined };
