@@ -134,7 +134,6 @@ func (hs *handshake) startOver(v *env, above uint64) {
 	hs.earlierIncs = nil
 	hs.knows = false
 	hs.inc = v.nextIncarnation(hs.inc, above)
-	v.runID = max(v.runID, runIDOf(hs.inc))
 }
 
 // continueStream takes the incarnation of a new run, which keeps the chunks between base and next. It returns false if

@@ -26,15 +26,16 @@ func (v *env) newRun() uint64 {
 }
 
 // nextIncarnation returns the incarnation that follows inc after a reset. The result is greater than both inc and
-// above. It is the next reset number of the same run if possible, and otherwise has a new run ID.
+// above. It is the next reset number of the same run if possible. Otherwise it has a run ID that this table has not
+// used, because a NOTICE names the stream of a long frame only by its incarnation.
 func (v *env) nextIncarnation(inc, above uint64) uint64 {
-	next := inc + 1
-	if resetsOf(inc) == resetMask {
-		next = (runIDOf(inc)+1)<<resetBits | 1
+	if resetsOf(inc) < resetMask && inc >= above {
+		return inc + 1
 	}
-	if next <= above {
-		run := (runIDOf(above)>>resetBits+1)<<resetBits | v.random.Uint64()&resetMask
-		next = run<<resetBits | 1
+	run := runIDOf(inc) + 1
+	if inc < above {
+		run = (runIDOf(above)>>resetBits+1)<<resetBits | v.random.Uint64()&resetMask
 	}
-	return next
+	v.runID = max(run, v.runID+1)
+	return v.runID<<resetBits | 1
 }

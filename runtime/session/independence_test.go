@@ -242,9 +242,12 @@ func TestReturnedOpeningFramesFollowAMovedAddress(t *testing.T) {
 				p.until(p.now + 200)
 			}
 		}
+		if dice.IntN(2) == 0 { // in a cluster, the sender's own node returns the later frames sooner
+			short := long - unacknowledged
+			returned = slices.Concat(returned[short:], returned[:short])
+		}
 		for _, l := range returned {
-			p.sides[0].Returned(relayStub, 1, frame.NoticeNoRuntime, l.head[:min(frame.NoticeHead, len(l.head))])
-			p.sides[0].Notice(relayStub, 1, frame.NoticeNoRuntime)
+			p.returnAsAbsent(l)
 		}
 		p.run(0)
 		p.sides[0].Moved(p.urls[1], healthy)
@@ -259,6 +262,53 @@ func TestReturnedOpeningFramesFollowAMovedAddress(t *testing.T) {
 			default: // the quotes do not show which of the long frames the peer got
 				p.expect(msg, ExpiredNoRuntime, true)
 			}
+		}
+	}
+}
+
+// returnAsAbsent is the node's answer to a frame of side 0 whose receiver has left.
+func (p *pair) returnAsAbsent(l letter) {
+	p.sides[0].Returned(relayStub, 1, frame.NoticeNoRuntime, l.head[:min(frame.NoticeHead, len(l.head))])
+	p.sides[0].Notice(relayStub, 1, frame.NoticeNoRuntime)
+}
+
+func TestAReturnedOpeningFrameGoesToTheNextRunUnlessItWasSentTwice(t *testing.T) {
+	for _, twice := range []bool{false, true} {
+		p := newPair(t)
+		p.offer(Message{Msg: 1, To: healthy, Size: 10})
+		p.offer(Message{Msg: 2, To: healthy, Size: 10})
+		second := p.mail[1]
+		p.mail = p.mail[:1]
+		p.until(p.now + 200)
+		p.dead[relayStub] = true
+		if twice {
+			p.sides[0].Notice(relayStub, 1, frame.NoticeResend)
+			p.run(0)
+		}
+		p.returnAsAbsent(second)
+		p.run(0)
+		p.dead[relayStub] = false
+		p.restart(1, nil)
+		p.until(p.now + 5000)
+		if twice {
+			p.expect(2, Reset, true)
+		} else {
+			p.expect(2, Delivered, false)
+		}
+	}
+}
+
+func TestNoTwoStreamsShareAnIncarnation(t *testing.T) {
+	v := &newPair(t).sides[0].env
+	const ahead = 1 << 62 // an incarnation from before the clock went back
+	used := map[uint64]bool{}
+	for range 1000 {
+		inc := v.newRun()
+		for _, next := range []uint64{v.nextIncarnation(inc|resetMask, 0), v.nextIncarnation(1<<resetBits, ahead)} {
+			if used[next] {
+				t.Fatalf("incarnation %x is used twice", next)
+			}
+			used[next] = true
 		}
 	}
 }

@@ -149,10 +149,13 @@ func (out *sendHalf) noteReturned(q frame.Quote, barred bool) {
 // returnedOpening records that the node returned a long frame, while no chunk has been sent twice.
 func (p *restartProbe) returnedOpening(seen uint64) {
 	last := p.opening.countReturned(seen)
-	if last != 0 {
-		p.returned = seen + 1
+	if last == 0 {
+		return
+	}
+	if p.returned != last+1 { // in a cluster, a later short frame can come back first
 		p.through = last
 	}
+	p.returned = seen + 1
 }
 
 // openingFrames counts the returns among the long frames with which a stream begins. A NOTICE quotes no chunk numbers
