@@ -1,6 +1,7 @@
 package outagetest
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -53,7 +54,7 @@ func play(t *testing.T, w way, o outage) *run {
 	}
 	time.Sleep(o.lasts)
 	if o.restart {
-		node.Close()
+		r.stop(node)
 		node = bubble.StartOn(t, node.Network, config)
 		// The clients close first, or they would wait for the node.
 		t.Cleanup(func() { r.sender.Close() })
@@ -66,6 +67,20 @@ func play(t *testing.T, w way, o outage) *run {
 	<-sent
 	r.sendUntilReceived(send, after)
 	return r
+}
+
+// stop stops the node, and waits until the sender knows. A send to a publish address fails if it meets the socket while
+// that closes.
+func (r *run) stop(node *bubble.Node) {
+	ctx, cancel := context.WithCancel(r.t.Context())
+	defer cancel()
+	events := r.sender.Events(ctx)
+	node.Close()
+	for event := range events {
+		if change, ok := event.(host.NodeChanged); ok && change.Status != "live" {
+			return
+		}
+	}
 }
 
 // sendUntilReceived repeats a text, because some ways lose it until the receiver has subscribed.
