@@ -217,7 +217,7 @@ test-all: test ## run those and all integration tests
 test-rest: export TIER = integration
 test-rest: needs-clients needs-filesystems needs-monitoring needs-turn test-tools workerd bin/image/index.json
 	@status=0; \
-	$(MAKE) -k -j2 timed-e2e idle-integration-sequential idle-test-32bit || status=1; \
+	$(MAKE) -k -j2 timed-e2e $(addprefix idle-,integration-sequential test-32bit integration-binaries) || status=1; \
 	$(MAKE) -k -j2 MODE=durable $(addprefix timed-,package interop edge scenarios monitoring) || status=1; \
 	$(MAKE) -k -j1 $(addprefix timed-,integration-concurrent integration-web guides compat endurance) && exit $$status
 
@@ -226,7 +226,11 @@ bin/logs/unit-%.json: bin/gotest $(go_sources) $(wildcard *.go) $(call sources,e
 
 # Each runs the tests that its unit-… target has skipped.
 integration-concurrent: bin/logs/unit-concurrent.json test-tools needs-filesystems needs-turn
-	bin/gotest -log bin/logs/$@.json -skipped-in $< -- -timeout 20m
+	bin/gotest -log bin/logs/$@.json -skipped-in $< -reuse "$(concurrent)" -- -timeout 20m
+
+# Builds the binaries of integration-concurrent ahead, while the processors have room.
+integration-binaries: bin/logs/unit-concurrent.json
+	bin/gotest -build -skipped-in $< -reuse "$(concurrent)"
 
 integration-sequential: bin/logs/unit-sequential.json
 	bin/gotest -log bin/logs/$@.json -skipped-in $< -- -timeout 40m

@@ -2,7 +2,8 @@
 // ran. With -skipped-in it runs just the integration tests that the log of a unit run shows as skipped, so that the two
 // runs together play each test once.
 //
-//	gotest -log FILE [-skipped-in FILE | -reuse PACKAGES] -- [arguments of go test]
+//	gotest -log FILE [-skipped-in FILE] [-reuse PACKAGES] -- [arguments of go test]
+//	gotest -build -skipped-in FILE -reuse PACKAGES
 package main
 
 import (
@@ -13,7 +14,6 @@ import (
 	"maps"
 	"os"
 	"os/exec"
-	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -28,8 +28,15 @@ func main() {
 	logFile := flag.String("log", "bin/logs/go.json", "where to write the events")
 	unitLog := flag.String("skipped-in", "", "the log of a unit run")
 	reused := flag.String("reuse", "", "import paths to test, whose binaries are kept in bin/tests for the next run")
+	buildOnly := flag.Bool("build", false, "only build the binaries that a run with -skipped-in and -reuse needs")
 	flag.Parse()
-	if err := run(*logFile, *unitLog, flag.Args(), strings.Fields(*reused)...); err != nil {
+	var err error
+	if *buildOnly {
+		err = buildSkipped(*unitLog, strings.Fields(*reused))
+	} else {
+		err = run(*logFile, *unitLog, flag.Args(), strings.Fields(*reused)...)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "FAILED:", err)
 		os.Exit(1)
 	}
@@ -48,7 +55,7 @@ func run(logFile, unitLog string, args []string, reused ...string) error {
 	r.verbose = slices.Contains(args, "-v")
 	switch {
 	case unitLog != "":
-		err = runSkipped(r, unitLog, args)
+		err = runSkipped(r, unitLog, args, foldersOf(reused))
 	case len(reused) > 0:
 		err = runReusing(r, reused, args)
 	default:
@@ -73,33 +80,30 @@ func goTest(r *report, args []string, env ...string) error {
 	return errors.Join(err, command.Wait())
 }
 
-// runReusing saves linking, which takes as long as the unit tests. Packages of the same name need different folders.
 func runReusing(r *report, packages, args []string) error {
-	byFolder := map[int][]string{}
-	seen := map[string]int{}
-	for _, name := range packages {
-		folder := seen[path.Base(name)]
-		seen[path.Base(name)]++
-		byFolder[folder] = append(byFolder[folder], name)
-	}
+	byFolder := foldersOf(packages).group(packages)
 	errs := make([]error, len(byFolder))
 	var running sync.WaitGroup
 	for folder, names := range byFolder {
-		output := []string{"-ldflags=-s", "-o", fmt.Sprintf("bin/tests/%d/", folder)}
-		running.Go(func() { errs[folder] = goTest(r, slices.Concat(output, args, names)) })
+		running.Go(func() { errs[folder] = goTest(r, slices.Concat(keepIn(folder), args, names)) })
 	}
 	running.Wait()
 	return errors.Join(errs...)
 }
 
-func runSkipped(r *report, unitLog string, args []string) error {
-	file, err := os.Open(unitLog)
+func readUnitLog(name string) (*report, error) {
+	file, err := os.Open(name)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer file.Close()
 	unit := newReport(io.Discard, io.Discard)
-	if err := unit.read(file); err != nil {
+	return unit, unit.read(file)
+}
+
+func runSkipped(r *report, unitLog string, args []string, kept folders) error {
+	unit, err := readUnitLog(unitLog)
+	if err != nil {
 		return err
 	}
 	skipped := unit.integration
@@ -112,9 +116,13 @@ func runSkipped(r *report, unitLog string, args []string) error {
 	slots := make(chan struct{}, packagesAtOnce)
 	var running sync.WaitGroup
 	for i, name := range packages {
+		own := []string{name, "-run", pattern(skipped[name])}
+		if folder, ok := kept[name]; ok {
+			own = append(own, keepIn(folder)...)
+		}
 		slots <- struct{}{}
 		running.Go(func() {
-			errs[i] = goTest(r, append([]string{name, "-run", pattern(skipped[name])}, args...), "TIER=integration")
+			errs[i] = goTest(r, append(own, args...), "TIER=integration")
 			<-slots
 		})
 	}
