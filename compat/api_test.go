@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 const apidiffVersion = "v0.0.0-20261211212107-2c960c75c82f"
@@ -46,9 +47,13 @@ func TestGoAPI(t *testing.T) {
 	export(t, testbed.Current(), current)
 	for _, release := range releases {
 		t.Run(release.Name, func(t *testing.T) {
+			isLatest := release.Name == releases[len(releases)-1].Name
+			if !isLatest {
+				tier.Long(t) // the latest release has the API of all earlier ones
+			}
 			released := cached(t, release, "release.api", func(path string) { export(t, release, path) })
 			checkGoChanges(t, run(t, ".", apidiff, "-m", "-incompatible", released, current))
-			if release.Name == releases[len(releases)-1].Name {
+			if isLatest {
 				checkGoAdditions(t, run(t, ".", apidiff, "-m", released, current))
 			}
 		})

@@ -67,7 +67,7 @@ func expectKept(t *testing.T, what string, released, current []string) {
 }
 
 // TestOutput runs the same commands with both builds. Fields and lines may be added, but not changed or removed.
-func TestOutput(t *testing.T) { eachRelease(t, first, testOutput) }
+func TestOutput(t *testing.T) { eachRelease(t, first, shortRunWith(testOutput, first)) }
 
 func testOutput(t *testing.T, release, current testbed.Build) {
 	key := filepath.Join(t.TempDir(), "key.pem") // the release creates it; the same runtime URL shows that it loads

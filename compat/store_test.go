@@ -145,15 +145,17 @@ func testReleasedCoreIsArchived(t *testing.T, release, current testbed.Build) {
 	t.Skipf("%s was not built with %s, so its bytes cannot be compared", name, runtime.Version())
 }
 
-func TestPageState(t *testing.T) { eachRelease(t, first, testPageState) }
+// TestPageState and the three tests below it are slow, and TestStore opens the core's state of every release. So their
+// short runs take only the latest release, and those that began one of their formats.
+func TestPageState(t *testing.T) { eachRelease(t, first, shortRunWith(testPageState, first)) }
 
 func testPageState(t *testing.T, release, current testbed.Build) {
 	run(t, current.Root, "node", "compat/keep.mjs", release.Path("web/dist"), current.Path("web/dist"), current.StartNode(t).URL())
 }
 
-func TestFileStore(t *testing.T)     { eachRelease(t, second, resume) }
-func TestWebKitState(t *testing.T)   { eachRelease(t, second, resume) }
-func TestDurableObject(t *testing.T) { eachRelease(t, second, resume) }
+func TestFileStore(t *testing.T)     { eachRelease(t, second, shortRunWith(resume, second)) }
+func TestWebKitState(t *testing.T)   { eachRelease(t, second, shortRunWith(resume, second)) }
+func TestDurableObject(t *testing.T) { eachRelease(t, second, shortRunWith(resume, second, third)) }
 
 // resume runs the part of resume.mjs that is named like the test.
 func resume(t *testing.T, release, current testbed.Build) {
