@@ -9,6 +9,9 @@ const (
 	resetMask = 1<<resetBits - 1
 	tickBits  = 4 // a tick is 16 ms
 	runIDMask = 1<<52 - 1
+	// maxTicksAhead, about 139 years, is how far a peer can move this side's incarnations ahead of the clock. Without a
+	// limit, one hello could make them wrap, in the sessions with all peers.
+	maxTicksAhead = 1 << 38
 )
 
 func runIDOf(inc uint64) uint64 { return inc >> resetBits }
@@ -26,9 +29,13 @@ func (v *env) newRun() uint64 {
 }
 
 // nextIncarnation returns the incarnation that follows inc after a reset. The result is greater than both inc and
-// above. It is the next reset number of the same run if possible. Otherwise it has a run ID that this table has not
-// used, because a NOTICE names the stream of a long frame only by its incarnation.
+// above, up to maxTicksAhead. It is the next reset number of the same run if possible. Otherwise it has a run ID that
+// this table has not used, because a NOTICE names the stream of a long frame only by its incarnation.
 func (v *env) nextIncarnation(inc, above uint64) uint64 {
+	lastTick := (v.wall+v.now)>>tickBits + maxTicksAhead
+	if runIDOf(above)>>resetBits > lastTick {
+		above = lastTick << resetBits << resetBits
+	}
 	if resetsOf(inc) < resetMask && inc >= above {
 		return inc + 1
 	}

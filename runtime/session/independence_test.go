@@ -1,6 +1,7 @@
 package session
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -309,6 +310,34 @@ func TestNoTwoStreamsShareAnIncarnation(t *testing.T) {
 				t.Fatalf("incarnation %x is used twice", next)
 			}
 			used[next] = true
+		}
+	}
+}
+
+// A hello names the incarnation that its receiver must get above. No value may make the table's later ones wrap.
+func TestAPeerCannotUseUpTheIncarnations(t *testing.T) {
+	for _, claimed := range []uint64{math.MaxUint64, math.MaxUint64 - 1<<24, 1 << 63} {
+		p := newPair(t)
+		p.offer(Message{Msg: 1, To: healthy, Size: 10})
+		hello := frame.Hello{Src: 1 << 12, Dst: claimed, Set: uint8(Relay | Direct), Window: 1 << 20, Largest: 1 << 20}
+		head, err := (&frame.Header{Long: true, Hello: hello}).Append(nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		v := &p.sides[0].env
+		before := v.runID
+		p.sides[0].FrameReceived(relayStub, 5, 1, head, 0)
+		p.run(0)
+		if v.runID == before {
+			t.Fatal("the hello caused no reset")
+		}
+		last := before << resetBits
+		for range 5000 {
+			inc := v.newRun()
+			if inc <= last {
+				t.Fatalf("after a hello with %x, incarnation %x follows %x", claimed, inc, last)
+			}
+			last = inc
 		}
 	}
 }
