@@ -77,7 +77,7 @@ func (r *run) stop(node *bubble.Node) {
 	events := r.sender.Events(ctx)
 	node.Close()
 	for event := range events {
-		if change, ok := event.(host.NodeChanged); ok && change.Status != "live" {
+		if change, ok := event.(host.NodeChanged); ok && change.Status == "disconnected" {
 			return
 		}
 	}
