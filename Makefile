@@ -215,6 +215,7 @@ test-all: test ## run those and all integration tests
 # The end-to-end cases need the processors at once but seldom, so only work without time limits runs beside them.
 # The parts with -j1 each fill two cores, so overlapping them would only make their tests time out.
 test-rest: export TIER = integration
+test-rest: bin/logs/unit-concurrent.json
 test-rest: needs-clients needs-filesystems needs-monitoring needs-turn test-tools workerd bin/image/index.json
 	@status=0; \
 	$(MAKE) -k -j2 timed-e2e $(addprefix idle-,integration-sequential test-32bit integration-binaries) || status=1; \
