@@ -155,7 +155,7 @@ func testPageState(t *testing.T, release, current testbed.Build) {
 
 func TestFileStore(t *testing.T)     { eachRelease(t, second, shortRunWith(resume, second)) }
 func TestWebKitState(t *testing.T)   { eachRelease(t, second, shortRunWith(resume, second)) }
-func TestDurableObject(t *testing.T) { eachRelease(t, second, shortRunWith(resume, second, third)) }
+func TestDurableObject(t *testing.T) { eachRelease(t, second, shortRunWith(resume, second, third, eighth)) }
 
 // resume runs the part of resume.mjs that is named like the test.
 func resume(t *testing.T, release, current testbed.Build) {
