@@ -47,7 +47,13 @@ test("the chat example", { ...long, timeout: 600_000 }, async (t) => {
 
   const [port, nodePort] = [await freePort(), await freePort()];
   const environment = [`PORT=${port}`, `NODE_PORT=${nodePort}`];
-  const prints = start(t, project, ["env", ...environment, process.execPath, "server.js"]);
+  const command = [...environment, process.execPath, "server.js"];
+  await t.test("it serves without any input", async (step) => {
+    // Vite ignores the end of its input if CI is true.
+    await start(step, project, ["sh", "-c", 'exec env CI= "$@" </dev/null', "sh", ...command])(/^Open http/m);
+    assert.equal((await fetch(`http://localhost:${port}`)).status, 200);
+  });
+  const prints = start(t, project, ["env", ...command]);
   await prints(/^Open http/m);
   const chromium = await browser();
   const faults = [];

@@ -34,17 +34,18 @@ const node = await startNode({
   log: console.log,
 });
 
-createInterface({ input: process.stdin }).on("line", (line) => {
-  if (line === "kill") node.kill().then(() => console.log("The node has stopped."));
-  else if (line === "start") node.restart();
-});
-
 process.env.VITE_NODE = `localhost:${NODE_PORT}`;
 const vite = await createServer({
   server: { port: Number(PORT), strictPort: true, watch: { ignored: ["**/data/**"] } },
   plugins: [{ name: "login", configureServer: (server) => void server.middlewares.use("/token", login) }],
 });
 await vite.listen();
+
+process.stdin.removeAllListeners("end"); // Vite would exit at the end of the input, as in a container
+createInterface({ input: process.stdin }).on("line", (line) => {
+  if (line === "kill") node.kill().then(() => console.log("The node has stopped."));
+  else if (line === "start") node.restart();
+});
 
 console.log(`
 Open http://localhost:${PORT} in two tabs. A name that begins with "mod" may delete any line.

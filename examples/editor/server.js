@@ -52,18 +52,19 @@ const node = await startNode({
   log: console.log,
 });
 
-createInterface({ input: process.stdin }).on("line", (line) => {
-  if (line === "stop") node.stop().then(() => console.log("The node has stopped."));
-  else if (line === "start") node.restart();
-  else if (line.startsWith("revoke ")) console.log("Revoked:", ...revoked.add(line.slice("revoke ".length)));
-});
-
 process.env.VITE_NODE = `localhost:${NODE_PORT}`;
 const vite = await createServer({
   server: { port: Number(PORT), strictPort: true, watch: { ignored: ["**/data/**", "**/.venv/**"] } },
   plugins: [{ name: "login", configureServer: (server) => void server.middlewares.use("/token", login) }],
 });
 await vite.listen();
+
+process.stdin.removeAllListeners("end"); // Vite would exit at the end of the input, as in a container
+createInterface({ input: process.stdin }).on("line", (line) => {
+  if (line === "stop") node.stop().then(() => console.log("The node has stopped."));
+  else if (line === "start") node.restart();
+  else if (line.startsWith("revoke ")) console.log("Revoked:", ...revoked.add(line.slice("revoke ".length)));
+});
 
 console.log(`
 Open http://localhost:${PORT} in two tabs. To notify everyone who has the document open:
