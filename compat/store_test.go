@@ -153,9 +153,11 @@ func testPageState(t *testing.T, release, current testbed.Build) {
 	run(t, current.Root, "node", "compat/keep.mjs", release.Path("web/dist"), current.Path("web/dist"), current.StartNode(t).URL())
 }
 
-func TestFileStore(t *testing.T)     { eachRelease(t, second, shortRunWith(resume, second)) }
-func TestWebKitState(t *testing.T)   { eachRelease(t, second, shortRunWith(resume, second)) }
-func TestDurableObject(t *testing.T) { eachRelease(t, second, shortRunWith(resume, second, third, eighth)) }
+func TestFileStore(t *testing.T)   { eachRelease(t, second, shortRunWith(resume, second)) }
+func TestWebKitState(t *testing.T) { eachRelease(t, second, shortRunWith(resume, second)) }
+func TestDurableObject(t *testing.T) {
+	eachRelease(t, second, shortRunWith(resume, second, third, eighth))
+}
 
 // resume runs the part of resume.mjs that is named like the test.
 func resume(t *testing.T, release, current testbed.Build) {
