@@ -278,25 +278,17 @@ func (l *log) cut(index uint64) {
 }
 
 // expireCaches drops old recent batches and stalled uploads, and reports whether any of either are left.
-func (l *log) expireCaches(now time.Time, readers *waits) bool {
-	if l.recent.hasOld(now) { // awaitedAfter visits every follower
-		l.recent.expire(l.storage, now, l.awaitedAfter(readers))
+func (l *log) expireCaches(now time.Time, sentToAll uint64) bool {
+	// No follower holds on to trimmed entries, or to memory that other clients need.
+	if l.snapshot.id == 0 {
+		sentToAll = max(sentToAll, l.start)
 	}
+	if l.storage.budget.Above(shortPercent) {
+		sentToAll = math.MaxUint64
+	}
+	l.recent.expire(l.storage, now, sentToAll)
 	l.dropUploads(func(u *upload) bool { return u.stalled(now) })
 	return len(l.recent.batches)+len(l.uploads) > 0
-}
-
-// awaitedAfter returns the index after which the cache keeps entries for slow followers. No follower holds on to
-// trimmed entries, or to memory that other clients need.
-func (l *log) awaitedAfter(readers *waits) uint64 {
-	if l.storage.budget.Above(shortPercent) {
-		return math.MaxUint64
-	}
-	sent := readers.sentToAll(l.room)
-	if l.snapshot.id == 0 {
-		return max(sent, l.start)
-	}
-	return sent
 }
 
 func (l *log) delete() {

@@ -38,10 +38,6 @@ func (r *recentBatches) follow(index uint64) bool {
 	return len(r.batches) > 0 && r.batches[0].start <= index
 }
 
-func (r *recentBatches) hasOld(now time.Time) bool {
-	return len(r.batches) > 0 && now.Sub(r.batches[0].time) > recentTime
-}
-
 // expire drops the old batches. All followers have been sent the entries up to the index sent.
 func (r *recentBatches) expire(s *storage, now time.Time, sent uint64) {
 	r.dropWhile(s, func(b *batch) bool {

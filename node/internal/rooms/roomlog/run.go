@@ -22,7 +22,7 @@ func (s *Store) Run(ctx context.Context) {
 		case now := <-caches:
 			s.mu.Lock()
 			for l := range s.active {
-				stillActive := l.expireCaches(now, &s.waits)
+				stillActive := l.expireCaches(now, s.waits.sentToAll(l.room))
 				if !stillActive {
 					delete(s.active, l)
 				}
