@@ -48,10 +48,13 @@ test(page, (t) =>
       assert.deepEqual([end, shown], ["done", prompt]);
     }
 
-    async function ask(me, room, prompt) {
+    const requests = [];
+    async function ask({ me, kind }, room, prompt) {
       const log = await room.openLog({ live: false });
       const signal = crashed;
+      const began = performance.now();
       await me.request("hyperty://localhost/assistant", { conversation: room.name, prompt });
+      if (kind === "usual") requests.push({ began, ended: performance.now() });
       for await (const { type, value } of log.read({ signal })) {
         if (type !== "entry") continue;
         if (value.end) return assert.deepEqual([value.end, value.text], ["done", prompt]);
@@ -60,13 +63,14 @@ test(page, (t) =>
       throw new Error("unanswered");
     }
 
-    async function prepare({ me, index }) {
+    async function prepare(peer) {
+      const { me, index } = peer;
       let count = 0;
       return async () => {
         count++;
         const room = await me.join(`conversation.${index}.${count}`);
         try {
-          await ask(me, room, `question ${index} ${count}`);
+          await ask(peer, room, `question ${index} ${count}`);
         } finally {
           await room.leave();
         }
@@ -79,6 +83,7 @@ test(page, (t) =>
       serving: /^started$/m,
       mayFailInCrash: (error) => isInDoubt(error) || ["interrupted", "unanswered"].includes(error.message),
       prepare,
+      requests,
     };
   }),
 );

@@ -13,6 +13,8 @@ import { hangTimeout, Stage } from "./stage.mjs";
  * @property {RegExp} serving What a run prints once it serves.
  * @property {RegExp} [waiting] What it prints while the last run is still there. Default: `serving`.
  * @property {(peer: import("./crowd.mjs").Peer) => Promise<import("./crowd.mjs").Action | undefined>} prepare
+ * @property {{ began: number, ended: number }[]} [requests] The usual peers' answered requests, if an attempt goes on
+ * long after its request. Only a request can wait for the program's name.
  * @property {number} [deploys] How many there are of each order. Default: 1.
  * @property {(run: Program) => Promise<unknown>} [stop] Ends a run in good order. Default: SIGTERM.
  * @property {(error: any) => boolean} [mayFailInCrash] Whether the page allows a crash to cause this failure.
@@ -124,7 +126,9 @@ class Story {
     const longest = Math.max(...usual.map(delayOf));
     t.diagnostic(`the longest of ${usual.length} attempts took ${longest} ms`);
     // host/drain_test.go limits the whole delay, in virtual time.
-    const afterwards = Math.max(...usual.map(({ began, ended }) => ended - Math.max(began, stopped)));
+    const requests = this.#guide.requests?.filter(({ ended }) => ended > stopped) ?? usual;
+    assert.notEqual(requests.length, 0);
+    const afterwards = Math.max(...requests.map(({ began, ended }) => ended - Math.max(began, stopped)));
     assert.ok(afterwards < nameReservation, `an attempt took ${afterwards} ms more, as if the old run had crashed`);
   }
 
