@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed/steps"
 )
@@ -43,6 +44,14 @@ func (w *world) isNear(old, young work) bool {
 // median leaves out the periodic tasks that fall into some rounds.
 func median(values []int64) int64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
+// awaitDelayedWork keeps what a round leaves to timers, such as its events' webhooks, out of the next round's count.
+// Real time is too dear for that, so periodicWork allows for it there.
+func (w *world) awaitDelayedWork() {
+	if w.virtual() {
+		time.Sleep(shortWait)
+	}
+}
+
 // measure returns the work of a round of each feature.
 func (w *world) measure() []work {
 	taken := make([][]int64, len(w.features))
@@ -51,6 +60,7 @@ func (w *world) measure() []work {
 	order := rand.New(rand.NewPCG(uint64(w.names.Load()), 0))
 	for range measuredRounds {
 		for _, i := range order.Perm(len(w.features)) {
+			w.awaitDelayedWork()
 			before := workSoFar()
 			w.round(w.features[i])
 			after := workSoFar()
