@@ -125,8 +125,10 @@ func (all *outages) started(o *object, further time.Duration) {
 		all.lastStart.began = current.began
 		all.lastStart.ended = time.Now()
 		all.answered = time.Now()
-		endExcuse := current.endExcuse
-		current.endExcuse = func() { time.AfterFunc(further, endExcuse) }
+		if further > 0 {
+			endExcuse := current.endExcuse
+			current.endExcuse = func() { time.AfterFunc(further, endExcuse) }
+		}
 	}
 	all.mu.Unlock()
 	all.end(o)
