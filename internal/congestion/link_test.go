@@ -40,7 +40,7 @@ func (l *link) fill() {
 
 // run sends for so many ms, and returns the rate and the mean time until a frame was confirmed.
 func (l *link) run(length uint64) (rate int, delay uint64) {
-	var bytes int
+	var bytes uint64
 	var frames uint64
 	began := l.now
 	for l.now < began+length {
@@ -51,11 +51,11 @@ func (l *link) run(length uint64) (rate int, delay uint64) {
 		l.since = f.sample.At
 		l.inFlight -= f.size
 		l.controller.Confirmed(&Default, l.now, f.sample, 0)
-		bytes += f.size
+		bytes += uint64(f.size)
 		frames++
 		delay += l.now - f.sample.At
 	}
-	return bytes / int(l.now-began), delay / frames
+	return int(bytes / (l.now - began)), delay / frames
 }
 
 func TestASenderFillsAnyLinkAndKeepsItsQueueShort(t *testing.T) {
