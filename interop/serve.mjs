@@ -27,11 +27,16 @@ async function launchCluster(flags) {
   const elsewhere = ["--listen", "127.0.0.1:0", "--amqp", ""]; // a test may have fixed these
   const cluster = await Cluster.create((i) => (i > 0 ? [...shared, ...elsewhere] : shared));
   const [first] = cluster.nodes;
-  await Promise.all(cluster.nodes.map(launch));
-  if ((await cluster.owner()) === first) {
-    await first.stop();
-    await cluster.owner();
-    await launch(first);
+  try {
+    await Promise.all(cluster.nodes.map(launch));
+    if ((await cluster.owner()) === first) {
+      await first.stop();
+      await cluster.owner();
+      await launch(first);
+    }
+  } catch (error) {
+    await cluster.close(); // members that run would keep the test's process from ending
+    throw error;
   }
   return cluster;
 }

@@ -4,9 +4,12 @@ import { randomInt, randomUUID } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
+import http from "node:http";
+import https from "node:https";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { stripVTControlCharacters } from "node:util";
@@ -93,7 +96,7 @@ export class Node extends Program {
 
   /** Whether `/readyz` succeeds. A member of a cluster prints its start-up lines before that. */
   async isReady() {
-    const response = await fetch(new URL("/readyz", this.url.replace(/^ws/, "http")));
+    const response = await get(new URL("/readyz", this.url.replace(/^ws/, "http")));
     return response.ok;
   }
 
@@ -103,9 +106,21 @@ export class Node extends Program {
    */
   async metric(name) {
     const [, url] = await this.prints(/^Metrics are at (\S+)\n/m);
-    const response = await fetch(url);
-    return Number(new RegExp(`^hyroute_${name} (.*)`, "m").exec(await response.text())?.[1]);
+    const { body } = await get(new URL(url));
+    return Number(new RegExp(`^hyroute_${name} (.*)`, "m").exec(body)?.[1]);
   }
+}
+
+/**
+ * Reads a route of a test's own node. `fetch` would refuse the self-signed certificate of a node with TLS.
+ * @param {URL} url
+ * @returns {Promise<{ok: boolean, body: string}>}
+ */
+async function get(url) {
+  const client = url.protocol === "https:" ? https : http;
+  const request = client.get(url, { agent: false, rejectUnauthorized: false });
+  const [response] = await once(request, "response");
+  return { ok: response.statusCode === 200, body: await text(response) };
 }
 
 /** @param {() => unknown} condition */
