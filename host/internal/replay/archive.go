@@ -27,6 +27,7 @@ const firstRelease = "0.1.0"
 // releaseOfFormat maps the format version of a snapshot to the release that writes it.
 var releaseOfFormat = map[uint64]string{
 	7: "0.1.0", 10: "0.2.0", 11: "0.3.0", 12: "0.4.0", 14: "0.5.0", 15: "0.6.0", 16: "0.7.0", 17: "0.8.0",
+	18: "0.9.0",
 }
 
 // likelyWriters lists the releases that may have written a snapshot's journal. The snapshot's own comes first, because
