@@ -26,7 +26,7 @@ PLATFORMS ?= linux/amd64 linux/arm64 linux/arm darwin/amd64 darwin/arm64 windows
 
 sources = $(shell find $(1) \( -name node_modules -o -name dist -o -name testdata \) -prune -o -type f \( $(2) \) -print 2>/dev/null)
 go_sources := $(call sources,cmd host identity internal node p2p runtime stubs web,-name '*.go') go.mod go.sum web/package.json
-module_sources := $(call sources,runtime wasm internal/congestion,-name '*.go') go.mod
+module_sources := $(call sources,runtime wasm internal/congestion internal/door,-name '*.go') go.mod
 web_sources := $(call sources,web,-name '*.ts' -o -name '*.mjs' -o -name '*.js' -o -name '*.css' -o -name '*.html' -o -name '*.json') index.html
 # The npm package contains the manual.
 manual_sources := $(call sources,docs,-name '*') $(wildcard *.md */README.md examples/*/README.md)
@@ -130,8 +130,8 @@ bin/image/index.json: deploy/Containerfile $(go_sources) web/dist/.built
 bin/e2e bin/peer: $(call sources,e2e,-name '*') $(go_sources)
 	go build -o $@ ./e2e$(if $(filter %peer,$@),/peer)
 
-bin/firefox-visit: $(call sources,e2e/firefox,-name '*') $(go_sources)
-	go build -o $@ ./e2e/firefox/visit
+bin/firefox-visit: $(call sources,internal/testbed/firefox,-name '*') $(go_sources)
+	go build -o $@ ./internal/testbed/firefox/visit
 
 bin/gotest: $(wildcard internal/testbed/gotest/*.go internal/testbed/tier/*.go)
 	go build -o $@ ./internal/testbed/gotest
@@ -184,8 +184,8 @@ $(PYTHON_TOOLS)/mypy: examples/editor/backend/requirements.txt
 ## Tests
 
 # The race detector has nothing to find in the sequential packages. The others with a target of their own are left out.
-sequential := . ./runtime/... ./scenarios/... ./wasm/...
-concurrent = $$(go list ./... | grep -vxF "$$(go list $(sequential) ./compat ./e2e/soak/endurance)")
+sequential := . ./runtime/... ./scenarios/... ./wasm/... ./internal/corpus ./internal/door
+concurrent = $$(go list ./... | grep -vxF "$$(go list $(sequential) ./compat ./e2e/internal/soak/endurance)")
 # These allocate much and keep little.
 check unit-sequential integration-sequential: export GOGC = 400
 

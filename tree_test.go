@@ -27,7 +27,7 @@ const module = "github.com/hyroute/hyroute"
 // machine are the packages that decide: no I/O, no clock, and compiled into the module.
 var machine = []string{
 	"internal/congestion",
-	"runtime/agenda", "runtime/ledger", "runtime/names", "runtime/order", "runtime/pool", "runtime/random", "runtime/snapshot",
+	"runtime/internal/agenda", "runtime/internal/ledger", "runtime/internal/names", "runtime/internal/order", "runtime/internal/pool", "runtime/internal/random", "runtime/snapshot",
 	"runtime/address", "runtime/jsontext", "runtime/message", "runtime/frame", "runtime/policy", "runtime/resolver", "runtime/session", "runtime/engine", "runtime/wire",
 }
 
@@ -40,30 +40,30 @@ var service = append([]string{"identity", "stubs", "p2p", "host", "node"}, machi
 var mayImport = map[string][]string{
 	"identity": {"runtime/address"},
 
-	"runtime/agenda":   {},
-	"runtime/ledger":   {},
-	"runtime/names":    {},
-	"runtime/order":    {},
-	"runtime/pool":     {},
-	"runtime/random":   {"runtime/address", "runtime/order", "runtime/snapshot"},
-	"runtime/snapshot": {"runtime/address", "runtime/order"},
+	"runtime/internal/agenda": {},
+	"runtime/internal/ledger": {},
+	"runtime/internal/names":  {},
+	"runtime/internal/order":  {},
+	"runtime/internal/pool":   {},
+	"runtime/internal/random": {"runtime/address", "runtime/internal/order", "runtime/snapshot"},
+	"runtime/snapshot":        {"runtime/address", "runtime/internal/order"},
 
 	"runtime/address":  {},
 	"runtime/jsontext": {},
 	"runtime/message":  {"runtime/address", "runtime/jsontext", "runtime/frame"}, // frame: for its varints
 	"runtime/frame":    {"runtime/address"},
-	"runtime/policy":   {"runtime/address", "runtime/jsontext", "runtime/order"},
+	"runtime/policy":   {"runtime/address", "runtime/jsontext", "runtime/internal/order"},
 	"runtime/resolver": {
 		"runtime/address", "runtime/jsontext", "runtime/policy",
-		"runtime/agenda", "runtime/names", "runtime/order", "runtime/random", "runtime/snapshot",
+		"runtime/internal/agenda", "runtime/internal/names", "runtime/internal/order", "runtime/internal/random", "runtime/snapshot",
 	},
 	"runtime/session": {
 		"runtime/address", "runtime/frame",
-		"runtime/agenda", "runtime/ledger", "runtime/names", "runtime/order", "runtime/pool", "runtime/random", "runtime/snapshot",
+		"runtime/internal/agenda", "runtime/internal/ledger", "runtime/internal/names", "runtime/internal/order", "runtime/internal/pool", "runtime/internal/random", "runtime/snapshot",
 	},
 	"runtime/engine": {
 		"runtime/address", "runtime/jsontext", "runtime/message", "runtime/frame", "runtime/policy", "runtime/resolver", "runtime/session",
-		"runtime/agenda", "runtime/ledger", "runtime/names", "runtime/order", "runtime/pool", "runtime/random", "runtime/snapshot",
+		"runtime/internal/agenda", "runtime/internal/ledger", "runtime/internal/names", "runtime/internal/order", "runtime/internal/pool", "runtime/internal/random", "runtime/snapshot",
 	},
 	"runtime/wire": machine,
 	"wasm":         machine,
@@ -93,7 +93,7 @@ var mayImport = map[string][]string{
 	"e2e":                  append([]string{"identity", "stubs", "p2p", "host", "scenarios"}, machine...),
 	"e2e/internal/apitest": append([]string{"identity", "stubs", "p2p", "host", "node", "node/server", "web", "scenarios", "e2e"}, machine...),
 	"compat":               append([]string{"identity", "stubs", "p2p", "host", "e2e"}, machine...),
-	"e2e/soak":             append([]string{"identity", "stubs", "p2p", "host", "node", "scenarios", "e2e"}, machine...),
+	"e2e/internal/soak":    append([]string{"identity", "stubs", "p2p", "host", "node", "scenarios", "e2e"}, machine...),
 }
 
 // heavy are standard packages that the machine may not reach. time, os and math/rand because time, randomness and I/O

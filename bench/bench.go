@@ -13,8 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hyroute/hyroute/bench/wan"
-	"github.com/hyroute/hyroute/e2e/chromium"
+	"github.com/hyroute/hyroute/bench/internal/wan"
+	"github.com/hyroute/hyroute/internal/testbed/chromium"
 )
 
 // firstPort is where the servers' ports begin. Each server has one of its own.

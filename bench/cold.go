@@ -10,7 +10,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/hyroute/hyroute/e2e/chromium"
+	"github.com/hyroute/hyroute/internal/testbed/chromium"
 )
 
 // networks are the conditions of a cold start, by name: ms of latency, and bytes a second.

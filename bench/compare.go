@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/chromium"
+	"github.com/hyroute/hyroute/internal/testbed/chromium"
 )
 
 // otherBuild, after a subject's name, takes hyroute from the checkout that -other names.

@@ -12,10 +12,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyroute/hyroute/bench/wan"
-	"github.com/hyroute/hyroute/e2e/chromium"
-	"github.com/hyroute/hyroute/e2e/firefox"
-	"github.com/hyroute/hyroute/e2e/lan"
+	"github.com/hyroute/hyroute/bench/internal/wan"
+	"github.com/hyroute/hyroute/internal/testbed/chromium"
+	"github.com/hyroute/hyroute/internal/testbed/firefox"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 // A starter starts an end at a client of the network. With a nil client, the end runs beside the server.

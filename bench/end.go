@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/hyroute/hyroute/e2e/chromium"
+	"github.com/hyroute/hyroute/internal/testbed/chromium"
 	"github.com/hyroute/hyroute/internal/testbed/remote"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyroute/hyroute/bench/wan"
+	"github.com/hyroute/hyroute/bench/internal/wan"
 )
 
 // link is what lies between two ends.

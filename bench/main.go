@@ -22,10 +22,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hyroute/hyroute/bench/wan"
-	"github.com/hyroute/hyroute/e2e/chromium"
-	"github.com/hyroute/hyroute/e2e/lan"
+	"github.com/hyroute/hyroute/bench/internal/wan"
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/chromium"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 // settings are what the command line says.

@@ -125,7 +125,7 @@ for (const build of builds) {
   if (chosen.includes("cold"))
     run(root, process.execPath, "bench/build.mjs", join(build.root, "web/dist"), join(scratch, build.name));
   if (chosen.includes("door-go"))
-    run(build.root, "go", "test", "-c", "-trimpath", "-o", join(scratch, `${build.name}.test`), "./host/machine");
+    run(build.root, "go", "test", "-c", "-trimpath", "-o", join(scratch, `${build.name}.test`), "./internal/machine");
 }
 
 if (compared.length > 0) {

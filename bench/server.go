@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"github.com/hyroute/hyroute/bench/nats"
-	"github.com/hyroute/hyroute/bench/relay"
+	"github.com/hyroute/hyroute/bench/internal/nats"
+	"github.com/hyroute/hyroute/bench/internal/relay"
 	"github.com/hyroute/hyroute/internal/testbed/process"
 )
 

@@ -18,7 +18,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/hyroute/hyroute/e2e/lan"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 //go:embed page

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hyroute/hyroute/bench/wan"
+	"github.com/hyroute/hyroute/bench/internal/wan"
 )
 
 // steadyEnd is both ends of a file of 100 MB, of which 1 MB arrives each second.

@@ -62,7 +62,7 @@ func TestGoAPI(t *testing.T) {
 
 func checkGoChanges(t *testing.T, changes string) {
 	// The ABI version exists to change. A program and its module are replaced together.
-	changes = regexp.MustCompile(`(?m)^- \./wasm/door\.Version: value changed .*\n`).ReplaceAllString(changes, "")
+	changes = regexp.MustCompile(`(?m)^- \./internal/door\.Version: value changed .*\n`).ReplaceAllString(changes, "")
 	// No program can import an internal package, so its folder may change under a signature that names it.
 	internalFolder := regexp.MustCompile(`/internal/(\w+/)*`)
 	for change := range strings.Lines(changes) {

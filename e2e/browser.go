@@ -11,10 +11,10 @@ import (
 	"path"
 	"syscall"
 
-	"github.com/hyroute/hyroute/e2e/chromium"
-	"github.com/hyroute/hyroute/e2e/driver"
-	"github.com/hyroute/hyroute/e2e/firefox"
-	"github.com/hyroute/hyroute/e2e/lan"
+	"github.com/hyroute/hyroute/internal/testbed/chromium"
+	"github.com/hyroute/hyroute/internal/testbed/driver"
+	"github.com/hyroute/hyroute/internal/testbed/firefox"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 //go:embed page

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/queueclient"
+	"github.com/hyroute/hyroute/e2e/internal/queueclient"
 	"github.com/hyroute/hyroute/internal/sleep"
 )
 

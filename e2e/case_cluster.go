@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/cluster"
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/e2e/internal/cluster"
+	"github.com/hyroute/hyroute/internal/testbed/history"
 )
 
 func init() {

@@ -6,7 +6,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/lan"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 const (

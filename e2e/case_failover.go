@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
 )
 
 // failoverRate is in messages a second, each way. A gap is measured to within the time between two.

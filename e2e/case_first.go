@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/delay"
-	"github.com/hyroute/hyroute/e2e/lan"
+	"github.com/hyroute/hyroute/e2e/internal/delay"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
 )
 
 // frozen: all processes of b's browser stand still, as those of a phone in a pocket do, and go on. Nothing closes anything:

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/lan"
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 // glare: runtimes send each other their first message at one moment. One peer connection survives, the same for both.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/sleep"
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
 )
 
 const (

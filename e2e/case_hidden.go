@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/chromium"
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/chromium"
+	"github.com/hyroute/hyroute/internal/testbed/history"
 )
 
 const (

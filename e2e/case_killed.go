@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/queueclient"
+	"github.com/hyroute/hyroute/e2e/internal/queueclient"
 	"github.com/hyroute/hyroute/host"
 )
 

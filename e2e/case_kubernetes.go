@@ -17,10 +17,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/cluster"
+	"github.com/hyroute/hyroute/e2e/internal/cluster"
 	"github.com/hyroute/hyroute/e2e/internal/pods"
-	"github.com/hyroute/hyroute/e2e/lan"
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 func init() {

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/history"
 	"github.com/hyroute/hyroute/runtime/address"
-	"github.com/hyroute/hyroute/scenarios/history"
 )
 
 // lateListener: messages to an address that nobody has yet arrives when somebody has it, in order; to one that nobody ever has, they are rejected

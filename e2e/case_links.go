@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/cluster"
+	"github.com/hyroute/hyroute/e2e/internal/cluster"
 	"github.com/hyroute/hyroute/internal/sleep"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
 )
 
 // loss: the direct path is 100 ms long each way, and loses 5, 20, 40 and then 0 in a hundred of its packets.

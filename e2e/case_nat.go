@@ -10,9 +10,9 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/lan"
 	"github.com/hyroute/hyroute/internal/sleep"
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 // sameNetwork, as b's router, puts b behind a's.

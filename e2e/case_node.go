@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/sleep"
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
 )
 
 const nodeAway = 2 * time.Second

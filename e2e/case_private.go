@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/intercept"
-	"github.com/hyroute/hyroute/e2e/lan"
+	"github.com/hyroute/hyroute/e2e/internal/intercept"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 func init() {

@@ -5,7 +5,7 @@ package main
 import (
 	"context"
 
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
 )
 
 // relayOnly is for a browser without WebRTC: all messages use the relay, and the node restarts in mid traffic.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
 )
 
 func TestLongestWaitCountsBothEdges(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/history"
 	"github.com/hyroute/hyroute/runtime/address"
-	"github.com/hyroute/hyroute/scenarios/history"
 )
 
 const waitForDirect = `{"path":{"rules":[{"decision":"wait"}]}}`

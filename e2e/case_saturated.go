@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/lan"
 	"github.com/hyroute/hyroute/internal/sleep"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 // slowLine is a poor connection with a deep buffer.

@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/lan"
 	"github.com/hyroute/hyroute/internal/sleep"
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 // phoneLine is slow, but its buffer is so deep that it drops nothing.

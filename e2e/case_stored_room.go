@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/chromium"
+	"github.com/hyroute/hyroute/internal/testbed/chromium"
 )
 
 func init() {

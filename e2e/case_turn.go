@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/lan"
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 // mostly is the share of the messages that a path that is up behind the traffic is to carry.

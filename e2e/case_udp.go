@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
 )
 
 // vanishingUDP: UDP vanishes both ways in mid traffic, passes, vanishes one way, and passes again.

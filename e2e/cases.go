@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/history"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
-	"github.com/hyroute/hyroute/scenarios/history"
 )
 
 // testCase is one thing that must be so, for each of its pairs.

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/lan"
-	"github.com/hyroute/hyroute/e2e/queueclient"
+	"github.com/hyroute/hyroute/e2e/internal/queueclient"
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 const (

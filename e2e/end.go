@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
 )
 
 // end is one side of a pair: a page or a native peer. Both know the same calls.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
 )
 
 // line is what is printed for a case and pair. Counts are of both directions together, received ones without repeats; the

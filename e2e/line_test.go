@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
 )
 
 // told is a history of two ends, each of which sent n messages, one every 10 ms, all delivered at once. path says by what.

@@ -22,8 +22,8 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/hyroute/hyroute/e2e/lan"
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 // settings are what the command line says.

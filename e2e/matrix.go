@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/hyroute/hyroute/e2e/lan"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 // matrix is a case that runs across routers. Most of such a run is waiting, so its cells run side by side.

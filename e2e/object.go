@@ -10,7 +10,7 @@ import (
 
 	"github.com/coder/websocket"
 
-	"github.com/hyroute/hyroute/e2e/lan"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 	"github.com/hyroute/hyroute/internal/testbed/remote"
 )
 

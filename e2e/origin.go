@@ -17,7 +17,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/lan"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 const nodePort = "8080"

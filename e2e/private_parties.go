@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 	"sync"
 
-	"github.com/hyroute/hyroute/e2e/lan"
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/hyroute/hyroute/e2e/intercept"
+	"github.com/hyroute/hyroute/e2e/internal/intercept"
 )
 
 var errFalseDelivery = errors.New("got what nobody sent to it, or got it twice")

@@ -5,7 +5,7 @@ package main
 import (
 	"context"
 
-	"github.com/hyroute/hyroute/e2e/lan"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 // standaloneCase is a case that starts its own nodes and clients, and judges its own result.

@@ -7,8 +7,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/cluster"
-	"github.com/hyroute/hyroute/e2e/lan"
+	"github.com/hyroute/hyroute/e2e/internal/cluster"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 // storingNodes is what keeps the document in the stored-room case: one node, or a cluster.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/coder/websocket"
 
-	"github.com/hyroute/hyroute/e2e/driver"
-	"github.com/hyroute/hyroute/e2e/lan"
+	"github.com/hyroute/hyroute/internal/testbed/driver"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 	"github.com/hyroute/hyroute/internal/testbed/remote"
 )
 

@@ -16,8 +16,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/lan"
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 // witness keeps the history of a page that is going to die. Times are the stage's, of when a record came here.

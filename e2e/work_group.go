@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/delay"
-	"github.com/hyroute/hyroute/e2e/lan"
+	"github.com/hyroute/hyroute/e2e/internal/delay"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 // workspaces are the tabs or programs of the slow-link case. They run page/workspace.js or its native counterpart.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hyroute/hyroute/host/machine"
+	"github.com/hyroute/hyroute/internal/machine"
 	"github.com/hyroute/hyroute/runtime/engine"
 )
 

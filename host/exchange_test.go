@@ -13,11 +13,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hyroute/hyroute/host/machine"
+	"github.com/hyroute/hyroute/internal/corpus"
+	"github.com/hyroute/hyroute/internal/machine"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/engine"
-	"github.com/hyroute/hyroute/scenarios/corpus"
 )
 
 // two makes alice and bob, both registered.

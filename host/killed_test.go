@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed"
+	"github.com/hyroute/hyroute/internal/testbed/history"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
-	"github.com/hyroute/hyroute/scenarios/history"
 )
 
 // process is one life that runs.

@@ -3,7 +3,7 @@ package host
 import (
 	"testing"
 
-	"github.com/hyroute/hyroute/stubs/stubtest"
+	"github.com/hyroute/hyroute/internal/testbed/stubtest"
 )
 
 // noGoroutines fails if a goroutine of these packages is left.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
 )
 
 // lifeVariable makes this test binary one life of a runtime instead of a run of tests. Its value is a life in JSON.

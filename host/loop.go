@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
-	"github.com/hyroute/hyroute/host/machine"
+	"github.com/hyroute/hyroute/internal/machine"
 	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/stubs"
 )

@@ -6,11 +6,11 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/hyroute/hyroute/host/machine"
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/machine"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/engine"
-	source "github.com/hyroute/hyroute/wasm/module"
+	source "github.com/hyroute/hyroute/wasm/internal/module"
 )
 
 // cache keeps the compiled module for all tests of one run.

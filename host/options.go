@@ -11,9 +11,9 @@ import (
 
 	"github.com/pion/transport/v5"
 
-	"github.com/hyroute/hyroute/host/machine"
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/icecheck"
+	"github.com/hyroute/hyroute/internal/machine"
 	"github.com/hyroute/hyroute/p2p"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/engine"

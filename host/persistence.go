@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/hyroute/hyroute/host/internal/replay"
-	"github.com/hyroute/hyroute/host/store"
+	"github.com/hyroute/hyroute/host/internal/store"
 	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/runtime/wire"
 )

@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 
 	"github.com/hyroute/hyroute/host/internal/replay"
-	"github.com/hyroute/hyroute/host/machine"
-	"github.com/hyroute/hyroute/host/store"
+	"github.com/hyroute/hyroute/host/internal/store"
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/machine"
 	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/runtime/wire"
 )

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hyroute/hyroute/host/machine"
+	"github.com/hyroute/hyroute/internal/machine"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/engine"

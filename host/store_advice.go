@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"github.com/hyroute/hyroute/host/store"
+	"github.com/hyroute/hyroute/host/internal/store"
 )
 
 // cannotOpen explains a failure of store.Open.

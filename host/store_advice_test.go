@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hyroute/hyroute/host/store"
+	"github.com/hyroute/hyroute/host/internal/store"
 )
 
 func rewriteBase(dir string, edit func(base []byte)) error {

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/drops"
-	"github.com/hyroute/hyroute/node/engine"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
+	"github.com/hyroute/hyroute/node/internal/engine"
 	"github.com/hyroute/hyroute/node/internal/refusal"
 	"github.com/hyroute/hyroute/node/internal/registry"
 	"github.com/hyroute/hyroute/runtime/address"

@@ -11,9 +11,9 @@ import (
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/destinations"
-	"github.com/hyroute/hyroute/node/engine"
 	"github.com/hyroute/hyroute/node/internal/cluster"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn/natstest"
+	"github.com/hyroute/hyroute/node/internal/engine"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/drops"
-	"github.com/hyroute/hyroute/node/engine"
+	"github.com/hyroute/hyroute/node/internal/engine"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/node/drops"
-	"github.com/hyroute/hyroute/node/engine"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
+	"github.com/hyroute/hyroute/node/internal/engine"
 	"github.com/hyroute/hyroute/node/internal/fanout"
 	"github.com/hyroute/hyroute/node/internal/lag"
 	"github.com/hyroute/hyroute/node/internal/registry"

@@ -5,13 +5,10 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// servicesName is the name below which the node's own runtime serves queues, topics, rooms and logs.
-const servicesName = "destinations"
-
 // appendServiceEntry appends the handshake's member that answers a client's first lookup of the node's services. The
 // handshake precedes the login, so it shows no entry of any other runtime than the node's own.
 func appendServiceEntry(n *Node, body []byte) []byte {
-	name, err := address.Parse("hyperty://" + n.config.Domain + "/" + servicesName)
+	name, err := address.Parse("hyperty://" + n.config.Domain + "/" + message.ServiceName)
 	if err != nil {
 		return body
 	}

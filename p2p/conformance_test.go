@@ -3,8 +3,8 @@ package p2p
 import (
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/stubtest"
 	"github.com/hyroute/hyroute/stubs"
-	"github.com/hyroute/hyroute/stubs/stubtest"
 )
 
 func TestPeerStubConforms(t *testing.T) {

@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/testbed/stubtest"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/frame"
 	"github.com/hyroute/hyroute/runtime/message"
 	"github.com/hyroute/hyroute/stubs"
-	"github.com/hyroute/hyroute/stubs/stubtest"
 )
 
 // spoken counts the signals of a kind that a side says, keeps the last one, and loses as many as it is told to.

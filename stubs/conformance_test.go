@@ -12,12 +12,12 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/testbed/stubtest"
 	"github.com/hyroute/hyroute/node"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
 	"github.com/hyroute/hyroute/runtime/message"
 	"github.com/hyroute/hyroute/stubs"
-	"github.com/hyroute/hyroute/stubs/stubtest"
 )
 
 // relay passes frames on between the runtimes that opened, and does nothing else: the suite is about the stub, and must be

@@ -2,7 +2,7 @@
 // reTHINK's word for a transport.
 //
 // A [Stub] sends session frames and reports each [Event] to a callback, the sink. The core makes the routing decisions:
-// when to reconnect, which stub carries a frame, and what an answer means. Package stubs/stubtest is the conformance
+// when to reconnect, which stub carries a frame, and what an answer means. Package internal/testbed/stubtest is the conformance
 // suite for any Stub.
 //
 // [Node] is the Stub for the node of one domain (docs/internals/protocol.md). It logs in over a WebSocket, sends

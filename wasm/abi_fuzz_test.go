@@ -14,10 +14,10 @@ import (
 	"github.com/tetratelabs/wazero/api"
 	"github.com/tetratelabs/wazero/imports/wasi_snapshot_preview1"
 
+	"github.com/hyroute/hyroute/internal/door"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
+	"github.com/hyroute/hyroute/internal/testbed/wasmtest"
 	"github.com/hyroute/hyroute/runtime/wire"
-	"github.com/hyroute/hyroute/wasm/door"
-	"github.com/hyroute/hyroute/wasm/wasmtest"
 )
 
 // records cuts the input of FuzzABI up: calls between zero bytes, the first byte of each saying what to call.

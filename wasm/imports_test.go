@@ -11,9 +11,9 @@ import (
 
 	"github.com/tetratelabs/wazero"
 
+	"github.com/hyroute/hyroute/internal/door"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
-	"github.com/hyroute/hyroute/wasm/door"
-	"github.com/hyroute/hyroute/wasm/wasmtest"
+	"github.com/hyroute/hyroute/internal/testbed/wasmtest"
 )
 
 // imports is all that the module needs of its host, and all of it for Go's own runtime. A body at the edge has no more

@@ -2,7 +2,7 @@
 // _initialize once, and never calls main.
 package main
 
-import _ "github.com/hyroute/hyroute/wasm/exports"
+import _ "github.com/hyroute/hyroute/wasm/internal/exports"
 
 func main() {
 	println("this is a module for WebAssembly: GOOS=wasip1 GOARCH=wasm go build -buildmode=c-shared ./wasm")

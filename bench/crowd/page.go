@@ -8,7 +8,7 @@ import (
 	"net/http/httptest"
 	"os/exec"
 
-	"github.com/hyroute/hyroute/e2e/chromium"
+	"github.com/hyroute/hyroute/internal/testbed/chromium"
 )
 
 const pageProgram = `async (url, job, names) => {

@@ -14,8 +14,8 @@ import (
 	"os/exec"
 	"time"
 
-	"github.com/hyroute/hyroute/bench/wan"
-	"github.com/hyroute/hyroute/e2e/lan"
+	"github.com/hyroute/hyroute/bench/internal/wan"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 func main() {

@@ -18,8 +18,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyroute/hyroute/bench/wan"
-	"github.com/hyroute/hyroute/e2e/lan"
+	"github.com/hyroute/hyroute/bench/internal/wan"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 var (

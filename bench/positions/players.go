@@ -9,12 +9,12 @@ import (
 	"os/exec"
 	"time"
 
-	"github.com/hyroute/hyroute/bench/relay"
-	"github.com/hyroute/hyroute/bench/wan"
-	"github.com/hyroute/hyroute/e2e/chromium"
-	"github.com/hyroute/hyroute/e2e/firefox"
-	"github.com/hyroute/hyroute/e2e/lan"
+	"github.com/hyroute/hyroute/bench/internal/relay"
+	"github.com/hyroute/hyroute/bench/internal/wan"
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed/chromium"
+	"github.com/hyroute/hyroute/internal/testbed/firefox"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 
 	natsclient "github.com/nats-io/nats.go"
 
-	"github.com/hyroute/hyroute/bench/nats"
+	"github.com/hyroute/hyroute/bench/internal/nats"
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed/remote"
 )

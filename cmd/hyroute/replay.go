@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hyroute/hyroute/internal/corpus"
 	"github.com/hyroute/hyroute/internal/textfile"
-	"github.com/hyroute/hyroute/scenarios/corpus"
 )
 
 type replay struct {

@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hyroute/hyroute/internal/stompheader"
 	"github.com/hyroute/hyroute/internal/terminal"
 	"github.com/hyroute/hyroute/internal/textfile"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
-	"github.com/hyroute/hyroute/node/stomp"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -76,7 +76,7 @@ func (v *vector) play() string {
 	name := v.Input + strings.Repeat(v.Repeat.Char, v.Repeat.Count)
 	if transport == destinations.STOMP {
 		var err error
-		if name, err = stomp.Unescape(stompVersions[version], name); err != nil {
+		if name, err = stompheader.Unescape(stompVersions[version], name); err != nil {
 			return errorKind(&address.DestinationError{Code: address.MalformedName, Detail: "bad-escape"})
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyroute/hyroute/node/stomp"
+	"github.com/hyroute/hyroute/internal/stompheader"
 )
 
 // A vector is a row of the conformance table: a name as it appears on the wire, and its expected resolution. Only the
@@ -81,7 +81,7 @@ func (p *vectorPrefix) UnmarshalJSON(text []byte) error {
 
 var (
 	vectorTransports = []string{"stomp", "mqtt", "amqp", "jms", "openwire", "core", "native"}
-	stompVersions    = map[string]stomp.Version{"": stomp.V12, "1.0": stomp.V10, "1.1": stomp.V11, "1.2": stomp.V12}
+	stompVersions    = map[string]stompheader.Version{"": stompheader.V12, "1.0": stompheader.V10, "1.1": stompheader.V11, "1.2": stompheader.V12}
 )
 
 // readVectors parses a test vector file. It refuses keys and values that it would not apply, because a row that is only

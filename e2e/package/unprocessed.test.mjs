@@ -1,4 +1,4 @@
-// A Go release that wasm/strip does not know leaves the module as the linker wrote it. Every host must run that too.
+// A Go release that wasm/internal/strip does not know leaves the module as the linker wrote it. Every host must run that too.
 import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { join } from "node:path";

@@ -13,10 +13,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/notices"
+	"github.com/hyroute/hyroute/e2e/internal/notices"
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed/history"
 	"github.com/hyroute/hyroute/internal/testbed/remote"
-	"github.com/hyroute/hyroute/scenarios/history"
 )
 
 func init() {

@@ -1,6 +1,6 @@
 // Package broker implements the queues and topics of a node. A queue delivers each message to one consumer; a topic
-// delivers each message to every matching subscription. The protocol front ends, such as node/native, node/stomp and
-// node/mqtt, call the broker, and node/destinations resolves names and permissions for them.
+// delivers each message to every matching subscription. The protocol front ends, such as node/internal/protocol/native, node/internal/protocol/stomp and
+// node/internal/protocol/mqtt, call the broker, and node/destinations resolves names and permissions for them.
 //
 // This package is not meant for applications. docs/go.md lists the supported ones.
 //

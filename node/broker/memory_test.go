@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/broker"
-	"github.com/hyroute/hyroute/node/broker/brokertest"
+	"github.com/hyroute/hyroute/node/internal/brokertest"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 

@@ -11,12 +11,12 @@ import (
 	"github.com/hyroute/hyroute/internal/serving"
 	"github.com/hyroute/hyroute/internal/sleep"
 	"github.com/hyroute/hyroute/node"
+	"github.com/hyroute/hyroute/node/internal/protocol/native"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
 	"github.com/hyroute/hyroute/node/internal/services"
 	"github.com/hyroute/hyroute/node/internal/sessioncost"
 	"github.com/hyroute/hyroute/node/internal/topics"
-	"github.com/hyroute/hyroute/node/native"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )

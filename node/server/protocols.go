@@ -15,12 +15,12 @@ import (
 	"github.com/hyroute/hyroute/node/internal/feed"
 	"github.com/hyroute/hyroute/node/internal/logouts"
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp"
+	"github.com/hyroute/hyroute/node/internal/protocol/mqtt"
+	"github.com/hyroute/hyroute/node/internal/protocol/native"
+	"github.com/hyroute/hyroute/node/internal/protocol/stomp"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/node/internal/wallclock"
 	"github.com/hyroute/hyroute/node/internal/workers"
-	"github.com/hyroute/hyroute/node/mqtt"
-	"github.com/hyroute/hyroute/node/native"
-	"github.com/hyroute/hyroute/node/stomp"
 )
 
 // An Acceptor adds a protocol to a node. The server provides listeners, TLS and WebSocket framing.

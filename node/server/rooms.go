@@ -10,9 +10,9 @@ import (
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/serving"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/protocol/native"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/node/internal/sessioncost"
-	"github.com/hyroute/hyroute/node/native"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 

@@ -15,9 +15,9 @@ import (
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/protocol/native"
 	"github.com/hyroute/hyroute/node/internal/protocol/webhook"
 	"github.com/hyroute/hyroute/node/internal/workers"
-	"github.com/hyroute/hyroute/node/native"
 )
 
 // settings holds the validated configuration, with the keys and the certificate that it names.

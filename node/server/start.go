@@ -21,8 +21,8 @@ import (
 	"github.com/hyroute/hyroute/node/drops"
 	"github.com/hyroute/hyroute/node/internal/cluster"
 	"github.com/hyroute/hyroute/node/internal/feed"
+	"github.com/hyroute/hyroute/node/internal/protocol/native"
 	"github.com/hyroute/hyroute/node/internal/workers"
-	"github.com/hyroute/hyroute/node/native"
 )
 
 const (

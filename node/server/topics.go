@@ -8,8 +8,8 @@ import (
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/fanout"
+	"github.com/hyroute/hyroute/node/internal/protocol/native"
 	"github.com/hyroute/hyroute/node/internal/topics"
-	"github.com/hyroute/hyroute/node/native"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/hyroute/hyroute/runtime/address"
-	"github.com/hyroute/hyroute/runtime/random"
+	"github.com/hyroute/hyroute/runtime/internal/random"
 	"github.com/hyroute/hyroute/runtime/resolver"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/hyroute/hyroute/runtime/address"
-	"github.com/hyroute/hyroute/runtime/random"
+	"github.com/hyroute/hyroute/runtime/internal/random"
 	"github.com/hyroute/hyroute/runtime/resolver"
 	"github.com/hyroute/hyroute/runtime/session"
 	"github.com/hyroute/hyroute/runtime/snapshot"

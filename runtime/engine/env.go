@@ -1,8 +1,8 @@
 package engine
 
 import (
-	"github.com/hyroute/hyroute/runtime/order"
-	"github.com/hyroute/hyroute/runtime/random"
+	"github.com/hyroute/hyroute/runtime/internal/order"
+	"github.com/hyroute/hyroute/runtime/internal/random"
 	"github.com/hyroute/hyroute/runtime/resolver"
 	"github.com/hyroute/hyroute/runtime/session"
 	"github.com/hyroute/hyroute/runtime/snapshot"

@@ -2,7 +2,7 @@ package engine
 
 import (
 	"github.com/hyroute/hyroute/runtime/address"
-	"github.com/hyroute/hyroute/runtime/pool"
+	"github.com/hyroute/hyroute/runtime/internal/pool"
 	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 

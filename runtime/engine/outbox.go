@@ -3,8 +3,8 @@ package engine
 import (
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
-	"github.com/hyroute/hyroute/runtime/ledger"
-	"github.com/hyroute/hyroute/runtime/pool"
+	"github.com/hyroute/hyroute/runtime/internal/ledger"
+	"github.com/hyroute/hyroute/runtime/internal/pool"
 	"github.com/hyroute/hyroute/runtime/session"
 	"github.com/hyroute/hyroute/runtime/snapshot"
 )

@@ -1,6 +1,6 @@
 package engine
 
-import "github.com/hyroute/hyroute/runtime/agenda"
+import "github.com/hyroute/hyroute/runtime/internal/agenda"
 
 // timer is embedded in every table entry that has a timeout.
 type timer struct {

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/hyroute/hyroute/runtime/address"
+	"github.com/hyroute/hyroute/runtime/internal/order"
 	"github.com/hyroute/hyroute/runtime/jsontext"
-	"github.com/hyroute/hyroute/runtime/order"
 )
 
 // Limits on the size of a policy.

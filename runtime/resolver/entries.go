@@ -2,7 +2,7 @@ package resolver
 
 import (
 	"github.com/hyroute/hyroute/runtime/address"
-	"github.com/hyroute/hyroute/runtime/names"
+	"github.com/hyroute/hyroute/runtime/internal/names"
 	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 

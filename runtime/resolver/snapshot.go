@@ -2,7 +2,7 @@ package resolver
 
 import (
 	"github.com/hyroute/hyroute/runtime/address"
-	"github.com/hyroute/hyroute/runtime/order"
+	"github.com/hyroute/hyroute/runtime/internal/order"
 	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 

@@ -3,7 +3,7 @@ package session
 import (
 	"testing"
 
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
 )
 
 const lazyFrom = 5000 // the PINGs of the set-up have ended

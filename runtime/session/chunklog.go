@@ -2,7 +2,7 @@ package session
 
 import (
 	"github.com/hyroute/hyroute/runtime/frame"
-	"github.com/hyroute/hyroute/runtime/order"
+	"github.com/hyroute/hyroute/runtime/internal/order"
 )
 
 // chunkLog holds the numbered chunks that the peer may need again.

@@ -1,6 +1,6 @@
 package session
 
-import "github.com/hyroute/hyroute/runtime/agenda"
+import "github.com/hyroute/hyroute/runtime/internal/agenda"
 
 // deadlineQueue orders the messages of all sessions by when they expire. Items are not removed when a message is
 // settled, recycled or given another deadline, so each is checked when it comes first.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/frame"
-	"github.com/hyroute/hyroute/runtime/random"
+	"github.com/hyroute/hyroute/runtime/internal/random"
 )
 
 // walkWithLanes returns all that two tables do in a random history with many lanes.

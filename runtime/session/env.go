@@ -4,8 +4,8 @@ import (
 	"github.com/hyroute/hyroute/internal/congestion"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
-	"github.com/hyroute/hyroute/runtime/pool"
-	"github.com/hyroute/hyroute/runtime/random"
+	"github.com/hyroute/hyroute/runtime/internal/pool"
+	"github.com/hyroute/hyroute/runtime/internal/random"
 	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 

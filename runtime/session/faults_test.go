@@ -3,7 +3,7 @@ package session
 import (
 	"testing"
 
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
 )
 
 // The session scenarios, by the number that corpus files cite:

@@ -1,6 +1,6 @@
 package session
 
-import "github.com/hyroute/hyroute/runtime/agenda"
+import "github.com/hyroute/hyroute/runtime/internal/agenda"
 
 // flusher visits the peers that have work or whose timer is due, and lets them send.
 type flusher struct {

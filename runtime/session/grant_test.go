@@ -8,7 +8,7 @@ import (
 
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/address"
-	"github.com/hyroute/hyroute/runtime/random"
+	"github.com/hyroute/hyroute/runtime/internal/random"
 )
 
 // checkRate fails if more than the rate went in any stretch of time, beyond the burst and one frame.

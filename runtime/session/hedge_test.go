@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/history"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/frame"
-	"github.com/hyroute/hyroute/scenarios/history"
 )
 
 // newDirect is a timed world whose channel is in use, with these round trips in ms.

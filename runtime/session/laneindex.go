@@ -1,6 +1,6 @@
 package session
 
-import "github.com/hyroute/hyroute/runtime/order"
+import "github.com/hyroute/hyroute/runtime/internal/order"
 
 // A laneIndex keeps the idle sessions of a peer with many lanes out of each step, so that past lanes cost a message
 // nothing. It is only a cache: a step has the same result without it, and snapshots omit it. workList.touch discards

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/history"
 	"github.com/hyroute/hyroute/runtime/address"
-	"github.com/hyroute/hyroute/scenarios/history"
 )
 
 // newTimed is a timed world with a relay and nothing posted.

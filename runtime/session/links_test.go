@@ -1,8 +1,8 @@
 package session
 
 import (
+	"github.com/hyroute/hyroute/internal/testbed/history"
 	"github.com/hyroute/hyroute/runtime/snapshot"
-	"github.com/hyroute/hyroute/scenarios/history"
 )
 
 // A wire moves so many bytes a ms in each direction, behind a queue without end.

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/hyroute/hyroute/internal/testbed/history"
 	"github.com/hyroute/hyroute/runtime/address"
-	"github.com/hyroute/hyroute/runtime/random"
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/runtime/internal/random"
 )
 
 // Stubs of the model worlds: one relay, and data channels from modelChannel on.

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
 )
 
 // modelApp is what the application of one side has seen. It goes back together with a save.

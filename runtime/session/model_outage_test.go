@@ -5,9 +5,9 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/history"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/frame"
-	"github.com/hyroute/hyroute/scenarios/history"
 )
 
 // Times are in ms.

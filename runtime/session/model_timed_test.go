@@ -6,8 +6,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/history"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
-	"github.com/hyroute/hyroute/scenarios/history"
 )
 
 // timed is a world in which carriers keep order while they live, and time is what counts: 500 messages a second each way,

@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/hyroute/hyroute/internal/testbed/history"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
-	"github.com/hyroute/hyroute/scenarios/history"
 )
 
 // usualWalks is how many worlds each of the walking tests goes through.

@@ -3,7 +3,7 @@ package session
 import (
 	"testing"
 
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
 )
 
 // Paths and peers that fall silent, come back, or change places.

@@ -3,7 +3,7 @@ package session
 import (
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
-	"github.com/hyroute/hyroute/runtime/order"
+	"github.com/hyroute/hyroute/runtime/internal/order"
 )
 
 // moveSeen sets seen to n, within the range of unreleased chunks. seen may go back if the peer has restarted.

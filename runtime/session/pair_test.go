@@ -6,7 +6,7 @@ import (
 
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
-	"github.com/hyroute/hyroute/runtime/random"
+	"github.com/hyroute/hyroute/runtime/internal/random"
 )
 
 // A pair is two tables joined by a relay and, once opened, a data channel, in virtual time.

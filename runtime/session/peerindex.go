@@ -2,7 +2,7 @@ package session
 
 import (
 	"github.com/hyroute/hyroute/runtime/address"
-	"github.com/hyroute/hyroute/runtime/order"
+	"github.com/hyroute/hyroute/runtime/internal/order"
 )
 
 // peerIndex finds a table's peers.

@@ -1,6 +1,6 @@
 package session
 
-import "github.com/hyroute/hyroute/runtime/order"
+import "github.com/hyroute/hyroute/runtime/internal/order"
 
 // pendingReceipt is a received message that keeps done from advancing. Either no listener has taken the message yet, or
 // it was refused and its sender has not seen the refusal.

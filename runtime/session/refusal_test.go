@@ -3,7 +3,7 @@ package session
 import (
 	"testing"
 
-	"github.com/hyroute/hyroute/runtime/random"
+	"github.com/hyroute/hyroute/runtime/internal/random"
 	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 

@@ -1,8 +1,8 @@
 package session
 
 import (
-	"github.com/hyroute/hyroute/runtime/ledger"
-	"github.com/hyroute/hyroute/runtime/order"
+	"github.com/hyroute/hyroute/runtime/internal/ledger"
+	"github.com/hyroute/hyroute/runtime/internal/order"
 )
 
 // sessionIndex finds a table's sessions by ID. It adds and drops them, and keeps their peers' lists in step.

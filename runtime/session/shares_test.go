@@ -7,7 +7,7 @@ import (
 
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/address"
-	"github.com/hyroute/hyroute/runtime/random"
+	"github.com/hyroute/hyroute/runtime/internal/random"
 )
 
 const (

@@ -3,7 +3,7 @@ package session
 import (
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
-	"github.com/hyroute/hyroute/runtime/random"
+	"github.com/hyroute/hyroute/runtime/internal/random"
 )
 
 // CarrierSet is a bit set of the kinds of path that a session may use.

@@ -3,7 +3,7 @@ package snapshot
 import (
 	"errors"
 
-	"github.com/hyroute/hyroute/runtime/order"
+	"github.com/hyroute/hyroute/runtime/internal/order"
 )
 
 // Parts holds the latest parts of a series of records. The zero value has none.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/engine"
-	"github.com/hyroute/hyroute/runtime/pool"
+	"github.com/hyroute/hyroute/runtime/internal/pool"
 	"github.com/hyroute/hyroute/runtime/resolver"
 )
 

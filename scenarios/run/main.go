@@ -15,7 +15,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyroute/hyroute/scenarios/corpus"
+	"github.com/hyroute/hyroute/internal/corpus"
 )
 
 const folder = "scenarios/corpus"

@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/hyroute/hyroute/wasm/module"
+	"github.com/hyroute/hyroute/wasm/internal/module"
 )
 
 func main() {

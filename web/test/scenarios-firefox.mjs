@@ -6,7 +6,7 @@ import { report, root } from "./corpus.mjs";
 
 const served = await corpusPage();
 try {
-  const visit = promisify(execFile)("go", ["run", "./e2e/firefox/visit", served.url, play], { cwd: root, maxBuffer: 1 << 26 });
+  const visit = promisify(execFile)("go", ["run", "./internal/testbed/firefox/visit", served.url, play], { cwd: root, maxBuffer: 1 << 26 });
   visit.child.stderr.pipe(process.stderr);
   report("firefox", served.count, JSON.parse((await visit).stdout));
 } finally {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/control"
-	"github.com/hyroute/hyroute/scenarios/history"
+	"github.com/hyroute/hyroute/internal/testbed/history"
 )
 
 func expectSuccess(t reporter, outcome control.Event) {

@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/lan"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 	"github.com/hyroute/hyroute/internal/testbed/process"
 )
 

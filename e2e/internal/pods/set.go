@@ -15,8 +15,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyroute/hyroute/e2e/lan"
 	"github.com/hyroute/hyroute/internal/sleep"
+	"github.com/hyroute/hyroute/internal/testbed/lan"
 )
 
 // A Set is a running StatefulSet. Its pods end with the context of Start.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
-	"github.com/hyroute/hyroute/host/machine"
+	"github.com/hyroute/hyroute/internal/machine"
 	"github.com/hyroute/hyroute/runtime/wire"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/tetratelabs/wazero"
 
-	"github.com/hyroute/hyroute/host/machine"
+	"github.com/hyroute/hyroute/internal/machine"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/runtime/engine"
 )

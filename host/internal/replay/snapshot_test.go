@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hyroute/hyroute/host/machine"
+	"github.com/hyroute/hyroute/internal/machine"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/hyroute/hyroute/node/engine"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
+	"github.com/hyroute/hyroute/node/internal/engine"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 

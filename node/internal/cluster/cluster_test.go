@@ -13,9 +13,9 @@ import (
 
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
-	"github.com/hyroute/hyroute/node/engine"
-	"github.com/hyroute/hyroute/node/engine/enginetest"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn/natstest"
+	"github.com/hyroute/hyroute/node/internal/engine"
+	"github.com/hyroute/hyroute/node/internal/engine/enginetest"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyroute/hyroute/node/engine"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
+	"github.com/hyroute/hyroute/node/internal/engine"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hyroute/hyroute/node/engine"
+	"github.com/hyroute/hyroute/node/internal/engine"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 

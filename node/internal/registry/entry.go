@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/auth"
-	"github.com/hyroute/hyroute/node/engine"
+	"github.com/hyroute/hyroute/node/internal/engine"
 	"github.com/hyroute/hyroute/node/internal/refusal"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hyroute/hyroute/node/engine"
+	"github.com/hyroute/hyroute/node/internal/engine"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/budget"
-	"github.com/hyroute/hyroute/node/engine"
+	"github.com/hyroute/hyroute/node/internal/engine"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 

@@ -2,7 +2,7 @@ package registry
 
 import (
 	"github.com/hyroute/hyroute/node/auth"
-	"github.com/hyroute/hyroute/node/engine"
+	"github.com/hyroute/hyroute/node/internal/engine"
 	"github.com/hyroute/hyroute/node/internal/refusal"
 	"github.com/hyroute/hyroute/runtime/address"
 )

@@ -9,8 +9,8 @@ import (
 
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/budget"
-	"github.com/hyroute/hyroute/node/engine"
 	"github.com/hyroute/hyroute/node/internal/audit"
+	"github.com/hyroute/hyroute/node/internal/engine"
 	"github.com/hyroute/hyroute/node/internal/lag"
 	"github.com/hyroute/hyroute/node/internal/refusal"
 	"github.com/hyroute/hyroute/runtime/address"

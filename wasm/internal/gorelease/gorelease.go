@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyroute/hyroute/wasm/format"
+	"github.com/hyroute/hyroute/wasm/internal/format"
 )
 
 // verified are the releases whose runtime layout and instruction patterns the rewriters were compared with. Another

@@ -1,4 +1,4 @@
-// Tables whose keys come and go, in situations that the endurance test (e2e/soak/endurance) does not reach.
+// Tables whose keys come and go, in situations that the endurance test (e2e/internal/soak/endurance) does not reach.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { maxEarlySlots } from "../../src/layers/rooms/early-copies.ts";

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn"
-	"github.com/hyroute/hyroute/node/writer"
+	"github.com/hyroute/hyroute/node/internal/writer"
 )
 
 const (

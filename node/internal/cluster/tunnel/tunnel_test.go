@@ -14,7 +14,7 @@ import (
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn/natstest"
-	"github.com/hyroute/hyroute/node/writer"
+	"github.com/hyroute/hyroute/node/internal/writer"
 )
 
 func must[T any](value T, err error) T {

@@ -14,8 +14,8 @@ import (
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/serving"
 	"github.com/hyroute/hyroute/node/auth"
+	"github.com/hyroute/hyroute/node/internal/protocol/native"
 	"github.com/hyroute/hyroute/node/internal/sessioncost"
-	"github.com/hyroute/hyroute/node/native"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )

@@ -11,9 +11,9 @@ import (
 	"github.com/hyroute/hyroute/node/internal/connections"
 	"github.com/hyroute/hyroute/node/internal/logouts"
 	"github.com/hyroute/hyroute/node/internal/paging"
+	"github.com/hyroute/hyroute/node/internal/protocol/native"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/node/internal/workers"
-	"github.com/hyroute/hyroute/node/native"
 	"github.com/hyroute/hyroute/stubs"
 )
 

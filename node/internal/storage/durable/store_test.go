@@ -19,7 +19,7 @@ import (
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
-	"github.com/hyroute/hyroute/node/broker/brokertest"
+	"github.com/hyroute/hyroute/node/internal/brokertest"
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn/natstest"
 	"github.com/hyroute/hyroute/runtime/address"
 )

@@ -14,9 +14,9 @@ import (
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
+	"github.com/hyroute/hyroute/node/internal/protocol/mqtt"
+	"github.com/hyroute/hyroute/node/internal/protocol/stomp"
 	"github.com/hyroute/hyroute/node/internal/tests/protocoltest"
-	"github.com/hyroute/hyroute/node/mqtt"
-	"github.com/hyroute/hyroute/node/stomp"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 

@@ -1,5 +1,0 @@
-// Package order provides sorting and binary search for the core. It is deliberately not generic: package slices is
-// compiled once per element type, which would add 90 KB to the WebAssembly module.
-//
-// This package is not meant for applications. docs/go.md lists the supported ones.
-package order

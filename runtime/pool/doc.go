@@ -1,5 +1,0 @@
-// Package pool reuses objects, so that the core does not allocate for each message. A Pool lends values for the
-// duration of one Step, and a Spare is a free list. Neither is safe for concurrent use.
-//
-// This package is not meant for applications. docs/go.md lists the supported ones.
-package pool

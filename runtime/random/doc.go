@@ -1,5 +1,0 @@
-// Package random is the core's only source of randomness. The host seeds the Source, and its state is part of the
-// snapshot, so equal events produce equal effects. A Source is not safe for concurrent use.
-//
-// This package is not meant for applications. docs/go.md lists the supported ones.
-package random
