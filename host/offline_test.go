@@ -201,7 +201,7 @@ func TestBelongs(t *testing.T) {
 		{"ws://example.org.evil.example/ws", "example.org", false},
 		{"ws://notexample.org/ws", "example.org", false},
 	} {
-		u, err := readURL(test.url)
+		u, _, err := readURLs(test.url)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -212,7 +212,7 @@ func TestBelongs(t *testing.T) {
 	for text, want := range map[string]string{
 		"localhost:8080": "ws://localhost:8080/ws", "https://a.example": "wss://a.example/ws", "ws://a.example/other#x": "ws://a.example/other",
 	} {
-		if u, err := readURL(text); err != nil || u.String() != want {
+		if u, _, err := readURLs(text); err != nil || u.String() != want {
 			t.Errorf("%s: %v %v", text, u, err)
 		}
 	}

@@ -119,7 +119,7 @@ func (o *Options) check() error {
 		if text == "" {
 			continue // the node is at the domain's own host
 		}
-		_, urls, err := readURLs(text, readURL)
+		_, urls, err := readURLs(text)
 		if err != nil {
 			return err
 		}

@@ -2,9 +2,7 @@ package host
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"regexp"
 
 	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/runtime/policy"
@@ -38,19 +36,6 @@ func (o *Options) checkPolicy() error {
 		return &Error{Code: BadOption, Err: err}
 	}
 	return nil
-}
-
-var addressRules = regexp.MustCompile(`(?i)destinations|scheme|"\s*(like|ask)\s*"|"attribute":"\s*peer`)
-
-// hasAddressRules reports whether a policy may treat the node's services differently from other runtimes of the same
-// domain. It only searches the policy's text for keywords, so it can give false positives.
-func hasAddressRules(rules string) bool {
-	var value any
-	if json.Unmarshal([]byte(rules), &value) != nil {
-		return rules != ""
-	}
-	compact, _ := json.Marshal(value)
-	return addressRules.Match(compact)
 }
 
 // policyState holds the current policy, and tracks the local time that the core uses for time-based rules. The loop

@@ -131,17 +131,15 @@ func TestURLSpellings(t *testing.T) {
 		" HTTP://a.example:81/ ": "ws://a.example:81/ws", "a.example:81/ws/": "ws://a.example:81/ws",
 		":8080": "ws://localhost:8080/ws", "[::1]:8080": "ws://[::1]:8080/ws", "a.example:443": "wss://a.example:443/ws",
 		"wss://a.example/x/ws//?k=v#f": "wss://a.example/x/ws?k=v", "ws://a.example/x/": "ws://a.example/x/",
-		"//a.example/ws": "ws://a.example/ws",
+		"//a.example/ws": "wss://a.example/ws", "a.example": "wss://a.example/ws", "node": "ws://node/ws",
+		"10.0.0.1": "ws://10.0.0.1/ws", "a.localhost": "ws://a.localhost/ws",
 	} {
-		if u, err := readURL(text); err != nil || u.String() != want {
+		if u, _, err := readURLs(text); err != nil || u.String() != want {
 			t.Errorf("%q: %v, %v", text, u, err)
 		}
 	}
 	for _, text := range []string{"", "/ws", "./ws"} {
-		_, err := readURL(text)
+		_, _, err := readURLs(text)
 		wantError(t, err, BadOption, "has no host")
-	}
-	if u, err := (&Options{Token: "secret"}).homeURL("a.example"); err != nil || u.Scheme != "wss" {
-		t.Errorf("with a token: %v, %v", u, err)
 	}
 }

@@ -70,7 +70,7 @@ type home struct{ domain, url string }
 // With Options.Store, Connect resumes the previous run, or fails with NotStored if the store cannot be used. Connect
 // also fails if the server is not a node, or serves another domain. The error is an *Error, or that of ctx.
 func Connect(ctx context.Context, nodeURL string, o Options) (*Runtime, error) {
-	u, urls, err := readURLs(nodeURL, o.homeURL)
+	u, urls, err := readURLs(nodeURL)
 	if err != nil {
 		return nil, err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -15,20 +14,10 @@ const (
 	balancedURLs = 5                      // attempts if a cluster has one URL, which a load balancer spreads
 )
 
-var urlSeparator = regexp.MustCompile(`,wss?://`)
-
-func splitURLs(list string) (urls []string) {
-	for at := urlSeparator.FindStringIndex(list); at != nil; at = urlSeparator.FindStringIndex(list) {
-		urls = append(urls, list[:at[0]])
-		list = list[at[0]+1:]
-	}
-	return append(urls, list)
-}
-
 // nextURLs returns the URLs of list in the order to try after the connection on last has ended. The URL of last goes to
 // the end. A cluster's only URL is repeated, because a load balancer may pick another node each time.
 func nextURLs(list string, last *Socket) []string {
-	urls := splitURLs(list)
+	urls := strings.Split(list, ",")
 	if len(urls) == 1 && last.silence > 0 {
 		return slices.Repeat(urls, balancedURLs)
 	}

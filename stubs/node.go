@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -81,7 +82,7 @@ type Node struct {
 // NewNode returns a Node that is not yet connected. If first is not nil, it must be a socket to the same node. The Node
 // takes ownership of it, and the first Connect uses it instead of dialling.
 func NewNode(c NodeConfig, first *Socket) *Node {
-	n := &Node{config: c, urls: splitURLs(c.URL), first: first, done: make(chan struct{})}
+	n := &Node{config: c, urls: strings.Split(c.URL, ","), first: first, done: make(chan struct{})}
 	n.encryption.Endpoint = newEndpoint(c)
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.wanted, n.quit = context.WithCancel(n.ctx)

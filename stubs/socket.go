@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -52,7 +53,7 @@ type Socket struct {
 // several URLs joined by commas, and the first to answer is used. A nil dial means the system's dialer. If the error is
 // ErrUnsupportedNode, retrying will not help.
 func Dial(ctx context.Context, node string, dial DialFunc) (*Socket, error) {
-	return dialAny(ctx, splitURLs(node), dial)
+	return dialAny(ctx, strings.Split(node, ","), dial)
 }
 
 func dialOne(ctx context.Context, node string, dial DialFunc) (*Socket, error) {

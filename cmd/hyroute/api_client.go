@@ -43,15 +43,11 @@ func newAPIClient(nodes string, login loginFlags) (*apiClient, error) {
 	if err := login.apply(&a.login); err != nil {
 		return nil, err
 	}
-	read := nodeurl.Read
-	if a.login.Token != "" || a.login.TokenFunc != nil {
-		read = nodeurl.ReadForLogin
+	urls, err := nodeurl.ReadList(nodes)
+	if err != nil {
+		return nil, usageError{err}
 	}
-	for _, node := range nodeurl.Split(nodes) {
-		u, err := read(node)
-		if err != nil {
-			return nil, usageError{err}
-		}
+	for _, u := range urls {
 		u.Scheme = strings.Replace(u.Scheme, "ws", "http", 1)
 		a.bases = append(a.bases, u.ResolveReference(&url.URL{Path: "api/v1/"}).String())
 	}

@@ -22,11 +22,11 @@ func passcodeCommand() *cobra.Command {
 		Args:    argumentCount(0, 0, "no arguments: the passcode comes from standard input"),
 		RunE: func(c *cobra.Command, _ []string) error {
 			line, err := textfile.FirstLine(c.InOrStdin())
-			if line == "" {
-				return errors.Join(errors.New("there is no passcode on the first line of standard input"), err)
+			if err != nil {
+				return fmt.Errorf("read the passcode: %w", err)
 			}
-			if strings.ContainsRune(line, 0) {
-				return errors.New("the passcode contains a NUL byte; save it as UTF-8 text")
+			if line == "" {
+				return errors.New("there is no passcode on the first line of standard input")
 			}
 			if doubt := passcodeWarning(line); doubt != "" {
 				fmt.Fprintf(c.ErrOrStderr(), "warning: the passcode %s; clients must send exactly these bytes\n", doubt)

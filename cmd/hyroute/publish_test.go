@@ -16,6 +16,7 @@ import (
 	"github.com/hyroute/hyroute/internal/sendbatch"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/internal/textfile"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/server"
 )
@@ -149,17 +150,22 @@ func TestPublishSendsSingleLinesToANodeWithoutBatches(t *testing.T) {
 
 func TestPublishReadsUTF16(t *testing.T) {
 	for _, order := range []unicode.Endianness{unicode.LittleEndian, unicode.BigEndian} {
-		for _, mark := range []unicode.BOMPolicy{unicode.UseBOM, unicode.IgnoreBOM} {
-			text, err := unicode.UTF16(order, mark).NewEncoder().String("one\r\n上😀\r\n")
+		text, err := unicode.UTF16(order, unicode.UseBOM).NewEncoder().String("one\r\n上😀\r\n")
+		check(t, err)
+		var got []any
+		for value, err := range lineValues(t.Context(), strings.NewReader(text), false) {
 			check(t, err)
-			var got []any
-			for value, err := range lineValues(t.Context(), strings.NewReader(text), false) {
-				check(t, err)
-				got = append(got, value)
-			}
-			if !slices.Equal(got, []any{"one", "上😀"}) {
-				t.Errorf("%q: got %q", text, got)
-			}
+			got = append(got, value)
+		}
+		if !slices.Equal(got, []any{"one", "上😀"}) {
+			t.Errorf("%q: got %q", text, got)
+		}
+		var refusal error
+		for _, refusal = range lineValues(t.Context(), strings.NewReader(text[2:]), false) {
+			break
+		}
+		if !errors.Is(refusal, textfile.ErrNUL) {
+			t.Errorf("without a byte order mark: got %v", refusal)
 		}
 	}
 }

@@ -2,33 +2,32 @@
 package nodeurl
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/url"
-	"regexp"
 	"strings"
 )
 
-var (
-	urlStart    = regexp.MustCompile(`^\s*(?i:ws|http)[sS]?://`)
-	completeURL = regexp.MustCompile(`^\s*(\w+://)?[^/?]*(/|/ws/?)?\s*$`)
-)
-
-// Split splits at commas, except those in a password, a query or an unusual path.
-func Split(list string) (items []string) {
+// ReadList reads URLs that are separated by commas. Either all of them have a scheme or none has, so that the rest of
+// a path or a query with a comma is not taken for a host.
+func ReadList(list string) ([]*url.URL, error) {
+	var urls []*url.URL
 	for item := range strings.SplitSeq(list, ",") {
-		last := len(items) - 1
-		if last < 0 || urlStart.MatchString(item) ||
-			completeURL.MatchString(items[last]) && !strings.Contains(list, "@") {
-			items = append(items, item)
-		} else {
-			items[last] += "," + item
+		if strings.Contains(item, "://") != strings.Contains(list, "://") {
+			return nil, errors.New("node URLs: give each URL of a list a scheme, and write a comma within one as %2C")
 		}
+		u, err := Read(item)
+		if err != nil {
+			return nil, err
+		}
+		urls = append(urls, u)
 	}
-	return items
+	return urls, nil
 }
 
-// Read turns the usual spellings of a node's address into a WebSocket URL.
+// Read turns the usual spellings of a node's address into a WebSocket URL. Without a scheme, it chooses TLS for a
+// domain without a port, and for the ports 443 and 8443.
 func Read(given string) (*url.URL, error) {
 	text := strings.TrimSpace(given)
 	bare := !strings.Contains(text, "://")
@@ -52,7 +51,8 @@ func Read(given string) (*url.URL, error) {
 	if u.Hostname() == "" {
 		u.Host = "localhost" + u.Host
 	}
-	if bare && (u.Port() == "443" || u.Port() == "8443") {
+	isDomain := strings.Contains(u.Hostname(), ".") && !AnyDomain(strings.ToLower(u.Hostname()))
+	if port := u.Port(); bare && (port == "" && isDomain || port == "443" || port == "8443") {
 		u.Scheme = "wss"
 	}
 	if path := strings.TrimRight(u.Path, "/"); path == "" {
@@ -61,19 +61,6 @@ func Read(given string) (*url.URL, error) {
 		u.Path = path
 	}
 	u.Fragment = ""
-	return u, nil
-}
-
-// ReadForLogin is Read for a client with a token. A public host name without a scheme and a port defaults to wss,
-// so that the token is not sent unencrypted.
-func ReadForLogin(given string) (*url.URL, error) {
-	u, err := Read(given)
-	if err != nil || strings.Contains(given, "://") {
-		return u, err
-	}
-	if host := u.Hostname(); u.Port() == "" && strings.Contains(host, ".") && !AnyDomain(strings.ToLower(host)) {
-		u.Scheme = "wss"
-	}
 	return u, nil
 }
 

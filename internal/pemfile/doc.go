@@ -1,6 +1,5 @@
-// Package pemfile reads the keys and certificates of every setting and flag. It accepts blocks that were indented,
-// joined or wrapped anew, and names each broken block by its file and line. encoding/pem would skip all of these
-// silently.
+// Package pemfile reads the keys and certificates of every setting and flag. It names the file and the line of each
+// broken block, which encoding/pem skips silently.
 //
 // A broken block is an error only if the file has nothing else to use. Otherwise it is a fault, which the caller
 // reports as a warning. No message holds a block's content. The package has no shared mutable state.

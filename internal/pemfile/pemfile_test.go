@@ -24,20 +24,23 @@ var (
 
 func TestSecondBlock(t *testing.T) {
 	const first = "-----BEGIN A-----\nQQ==\n-----END A-----\n"
+	const broken = "A [f: line 4: the block is cut off, indented or damaged"
 	for second, want := range map[string]string{
-		"\t-----BEGIN B-----\n\tQg==\n\t-----END B-----":                  "AB []",
-		"-----BEGIN B----- Qg == -----END B-----":                         "AB []",
-		"subject=CN = FRONT-END CA\n-----BEGIN B-----Qg==-----END B-----": "AB []",
-		"-----BEGIN B-----\nComment: b\n\nQg==\n-----END B-----":          "AB []",
-		"# -----BEGIN B-----\n# Qg==\n# -----END B-----":                  "A []",
-		"// -----BEGIN B-----\n// Qg==\n// -----END B-----":               "A [f: line 4: other text stands before",
-		"\n-----BEGIN B-----\nQg":                                         "A [f: line 5: the B block is cut off",
-		"-----BEGIN B-----\nQg\n" + first:                                 "AA [f: line 4: the B block is cut off",
-		"-----BEGIN B-----\nQg=\n-----END B-----":                         "A [f: line 4: the B block has lost",
-		"-----BEGIN B-----\\nQg==\\n-----END B-----":                      "A [f: line 4: the B block holds characters",
-		"-----BEGIN B-----\nQg==\n-----END C-----":                        "A [f: line 4: the B block ends with",
-		"Qg==\n-----END B-----":                                           "A [f: line 5: a block's -----BEGIN line",
-		"—–BEGIN B—–\nQg==\n—–END B—–":                                    "A [f: line 4: a block's -----BEGIN line",
+		"\ufeff-----BEGIN B-----\r\nQg==\r\n-----END B-----\r\n":                       "AB []",
+		"subject=CN = FRONT-END CA\n-------\n-----BEGIN B-----\nQg==\n-----END B-----": "AB []",
+		"-----BEGIN B-----\nComment: b\n\nQg==\n-----END B-----":                       "AB []",
+		"# -----BEGIN B-----\n# Qg==\n# -----END B-----":                               "A []",
+		"\t-----BEGIN B-----\n\tQg==\n\t-----END B-----":                               broken,
+		"-----BEGIN B----- Qg == -----END B-----":                                      broken,
+		"// -----BEGIN B-----\n// Qg==\n// -----END B-----":                            broken,
+		"\n-----BEGIN B-----\nQg":                                                      "A [f: line 5: the block",
+		"-----BEGIN B-----\nQg\n" + first:                                              "A" + broken,
+		"-----BEGIN B-----\nQg=\n-----END B-----":                                      broken,
+		"-----BEGIN B-----\\nQg==\\n-----END B-----":                                   broken,
+		"-----BEGIN B-----\nQg==\n-----END C-----":                                     broken,
+		"Qg==\n-----END B-----":                                                        "A [f: line 5: the block",
+		"—–BEGIN B—–\nQg==\n—–END B—–":                                                 broken,
+		"-\x00-\x00": " [f: the text has a NUL byte",
 	} {
 		f := Parse("f", []byte(first+second))
 		got := ""

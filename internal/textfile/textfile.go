@@ -3,14 +3,19 @@ package textfile
 import (
 	"bufio"
 	"bytes"
-	"encoding/binary"
+	"errors"
+	"fmt"
 	"io"
 	"os"
-	"slices"
-	"unicode/utf16"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
-const byteOrderMark = "\ufeff"
+// ErrNUL is the error for text with a NUL byte, which is usually UTF-16 without a byte order mark.
+var ErrNUL = errors.New("the text has a NUL byte; save it as UTF-8, or as UTF-16 with a byte order mark")
 
 // Read returns the content of a file as Decode does.
 func Read(name string) ([]byte, error) {
@@ -18,53 +23,45 @@ func Read(name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return Decode(data), nil
+	text, err := Decode(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return text, nil
 }
 
-// Decode returns text as UTF-8 with LF line ends. It removes a byte order mark from the start of every line, because
-// files such as certificate chains are made by concatenation. Bytes that are not valid UTF-8 stay as they are.
-func Decode(data []byte) []byte {
-	if order := utf16Order(data); order != nil {
-		units := make([]uint16, len(data)/2)
-		for i := range units {
-			units[i] = order.Uint16(data[2*i:])
-		}
-		data = []byte(string(utf16.Decode(units)))
+// normalizer also removes later byte order marks, because files such as certificate chains are made by concatenation.
+var normalizer = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\ufeff", "")
+
+// Decode returns text as UTF-8 with LF line ends. Bytes that are not valid UTF-8 stay as they are.
+func Decode(data []byte) ([]byte, error) {
+	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), data)
+	if bytes.IndexByte(text, 0) >= 0 {
+		return nil, ErrNUL
 	}
-	data = bytes.ReplaceAll(bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
-	text := make([]byte, 0, len(data))
-	for line := range bytes.Lines(data) {
-		text = append(text, bytes.TrimLeft(line, byteOrderMark)...)
-	}
-	return text
+	return []byte(normalizer.Replace(string(text))), err
 }
 
-// utf16Order returns the byte order of UTF-16 text, or nil for other text. Without a byte order mark, UTF-16 is
-// recognized by the zero byte of the first character, which must then be in Latin-1.
-func utf16Order(data []byte) binary.ByteOrder {
-	switch {
-	case len(data) < 2:
-	case data[0] == 0xff && data[1] == 0xfe, data[0] != 0 && data[1] == 0:
-		return binary.LittleEndian
-	case data[0] == 0xfe && data[1] == 0xff, data[0] == 0 && data[1] != 0:
-		return binary.BigEndian
-	}
-	return nil
-}
-
-// FirstLine returns the decoded first line without its line ending. Unless the input is UTF-16, it does not wait for
-// EOF, so it can read from a terminal.
-func FirstLine(r io.Reader) (string, error) {
+// NewReader converts input that begins with a byte order mark to UTF-8. It waits for the first byte.
+func NewReader(r io.Reader) io.Reader {
 	in := bufio.NewReader(r)
-	data, err := in.ReadBytes('\n')
-	if err == nil && utf16Order(data) != nil { // in UTF-16, the byte 0x0a may be half of another character
-		var rest []byte
-		rest, err = io.ReadAll(in)
-		data = slices.Concat(data, rest)
+	// BOMOverride waits for three bytes, and would hold back a short first line from a terminal or a pipe.
+	if first, err := in.Peek(1); err == io.EOF {
+		return strings.NewReader("")
+	} else if err == nil && first[0] < utf8.RuneSelf {
+		return in
 	}
+	return transform.NewReader(in, unicode.BOMOverride(transform.Nop))
+}
+
+// FirstLine returns the decoded first line without its line ending. It does not wait for EOF, so it can read from a
+// terminal.
+func FirstLine(r io.Reader) (string, error) {
+	data, err := bufio.NewReader(NewReader(r)).ReadBytes('\n')
 	if err != nil && err != io.EOF {
 		return "", err
 	}
-	line, _, _ := bytes.Cut(Decode(data), []byte("\n"))
-	return string(line), nil
+	text, err := Decode(data)
+	line, _, _ := strings.Cut(string(text), "\n")
+	return line, err
 }

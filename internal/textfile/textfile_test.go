@@ -27,11 +27,14 @@ func TestEveryWayOfSavingReadsAlike(t *testing.T) {
 		}
 		wantLine, _, _ := strings.Cut(want, "\n")
 		for _, end := range []string{"\n", "\r\n", "\r"} {
-			for _, mark := range []string{"", byteOrderMark, byteOrderMark + byteOrderMark} {
+			for _, mark := range []string{"", "\ufeff", "\ufeff\ufeff"} {
 				text := mark + strings.ReplaceAll(want, "\n", end)
-				saved := [][]byte{[]byte(text), asUTF16(binary.LittleEndian, text), asUTF16(binary.BigEndian, text)}
+				saved := [][]byte{[]byte(text)}
+				if mark != "" {
+					saved = append(saved, asUTF16(binary.LittleEndian, text), asUTF16(binary.BigEndian, text))
+				}
 				for _, data := range saved {
-					if got := Decode(data); string(got) != want {
+					if got, err := Decode(data); string(got) != want || err != nil {
 						t.Fatalf("Decode(%q) = %q, want %q", data, got, want)
 					}
 					if got, err := FirstLine(bytes.NewReader(data)); got != wantLine || err != nil {
@@ -47,11 +50,22 @@ func TestDecode(t *testing.T) {
 	for data, want := range map[string]string{
 		"":                           "",
 		"\ufeffone\r\n\ufefftwo\r\n": "one\ntwo\n",
-		"in\ufeffside":               "in\ufeffside",
 		"\xe4 is Latin-1":            "\xe4 is Latin-1",
 	} {
-		if got := Decode([]byte(data)); string(got) != want {
+		if got, err := Decode([]byte(data)); string(got) != want || err != nil {
 			t.Errorf("Decode(%q) = %q, want %q", data, got, want)
+		}
+	}
+}
+
+func TestUTF16WithoutAMarkIsRefused(t *testing.T) {
+	for _, order := range []binary.AppendByteOrder{binary.LittleEndian, binary.BigEndian} {
+		data := asUTF16(order, "secret\n")
+		if got, err := Decode(data); err != ErrNUL {
+			t.Errorf("Decode(%q) = %q, %v", data, got, err)
+		}
+		if got, err := FirstLine(bytes.NewReader(data)); err != ErrNUL {
+			t.Errorf("FirstLine(%q) = %q, %v", data, got, err)
 		}
 	}
 }
@@ -59,8 +73,8 @@ func TestDecode(t *testing.T) {
 func TestFirstLineOfAnOpenPipe(t *testing.T) {
 	r, w := io.Pipe()
 	defer w.Close()
-	go io.WriteString(w, "secret\n")
-	if got, err := FirstLine(r); got != "secret" || err != nil {
+	go io.WriteString(w, "x\n") // shorter than a byte order mark
+	if got, err := FirstLine(r); got != "x" || err != nil {
 		t.Errorf("got %q, %v", got, err)
 	}
 }

@@ -23,7 +23,11 @@ import (
 func parseJWKS(document []byte, allowSecrets bool) ([]key, error) {
 	var set object
 	var entries []json.RawMessage
-	if err, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(textfile.Decode(document), &set)); ok {
+	text, err := textfile.Decode(document)
+	if err != nil {
+		return nil, err
+	}
+	if err, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, &set)); ok {
 		return nil, fmt.Errorf("expected a JSON Web Key Set, got invalid JSON: %w", err)
 	}
 	if json.Unmarshal(set.find("keys"), &entries) != nil {
@@ -76,7 +80,7 @@ func parseCertificateMap(set object) (keys []key, faults []string) {
 // certificateMapFaults names the entries that parseCertificateMap skips in a document.
 func certificateMapFaults(document []byte) []string {
 	var set object
-	if json.Unmarshal(textfile.Decode(document), &set) != nil {
+	if text, err := textfile.Decode(document); err != nil || json.Unmarshal(text, &set) != nil {
 		return nil
 	}
 	_, faults := parseCertificateMap(set)

@@ -31,10 +31,9 @@ func reformat(random *rand.Rand, block string) string {
 		}
 		lines = append(wrapped, lines[len(lines)-1])
 	}
-	indent := pick(random, "", "", "  ", "\t", "\u00a0")
-	lineEnd := pick(random, "\n", "\n", "\r\n", "\r", " \n", "\n\n", " ", "")
+	lineEnd := pick(random, "\n", "\n", "\r\n", "\r", " \n", "\n\n")
 	above := pick(random, "", "", "\ufeff", "\n# renewed in May\n", "\nBag Attributes\n    friendlyName: a\n")
-	return above + indent + strings.Join(lines, lineEnd+indent) + pick(random, lineEnd, "")
+	return above + strings.Join(lines, lineEnd) + lineEnd
 }
 
 // damage removes or replaces a part of a block. Some of the block remains, since nobody can miss a whole one.
@@ -52,6 +51,8 @@ func damage(random *rand.Rand, block string) string {
 		strings.Join(slices.Concat(lines[:line], lines[line+1:]), "\n"),
 		strings.ReplaceAll(block, "\n", `\n`),
 		strings.ReplaceAll(block, "-----", "—–"),
+		"  "+strings.Join(lines, "\n  "),
+		strings.Join(lines, " "),
 		`"`+block+`",`,
 	) + "\n"
 }
@@ -177,7 +178,7 @@ func TestUnusedKeysAreNamed(t *testing.T) {
 	for _, c := range []struct{ yaml, text, want string }{
 		{"node: {key: '%s'}", firstLeaf.Private + renewedLeaf.Private, "line 4: only the first key"},
 		{"auth: {jwt: {jwks: '%s'}}", fmt.Sprintf(`{"a": %q, "b": %q}`, firstLeaf.Cert, renewedLeaf.Cert[:99]),
-			`key "b": line 1: the CERTIFICATE block is cut off`},
+			`key "b": line 1: the block is cut off`},
 	} {
 		check(t, os.WriteFile(file, []byte(c.text), 0o600))
 		contains(t, fmt.Sprint(must(Check(Config{ConfigFile: configFile(t, fmt.Sprintf(c.yaml, file))}))), c.want)

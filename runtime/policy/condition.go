@@ -1,5 +1,7 @@
 package policy
 
+import "github.com/hyroute/hyroute/runtime/address"
+
 // condition is one comparison, or a combination of conditions with "and", "or" or "not".
 type condition struct {
 	operator  operator
@@ -118,6 +120,26 @@ func (c *condition) holds(f *Facts, unknown bool) bool {
 	for _, t := range c.texts {
 		if t == text || c.operator == like && matches(t, text) {
 			return true
+		}
+	}
+	return false
+}
+
+func (c *condition) maySingleOut(entity address.Address) bool {
+	for _, part := range c.parts {
+		if part.maySingleOut(entity) {
+			return true
+		}
+	}
+	for _, text := range c.texts {
+		switch c.attribute {
+		case sourceScheme, targetScheme, peer:
+			return true
+		case source, target:
+			a, err := address.Parse(text)
+			if c.operator == like && text != "*" || err == nil && a.Entity().ID() == entity.ID() {
+				return true
+			}
 		}
 	}
 	return false

@@ -134,3 +134,19 @@ func (s *Set) Timed() bool {
 	}
 	return false
 }
+
+// MaySingleOut reports whether the rules may treat the entity, with its paths, differently from the runtimes of its
+// domain that no rule names.
+func (s *Set) MaySingleOut(entity address.Address) bool {
+	if s == nil {
+		return false
+	}
+	for q := range s.policies {
+		for _, r := range s.policies[q].rules {
+			if r.decision == Ask || r.when != nil && r.when.maySingleOut(entity) {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -195,3 +195,27 @@ func FuzzRead(f *testing.F) {
 		}
 	})
 }
+
+func TestMaySingleOut(t *testing.T) {
+	service, _ := address.Parse("hyperty://a.example/destinations")
+	refuse := func(attribute, operator, params string) string {
+		return `{"decision":false,"condition":["not",{"attribute":"` + attribute + `","operator":"` + operator +
+			`","params":"` + params + `"}]}`
+	}
+	for rule, want := range map[string]bool{
+		`{"decision":"ask"}`: true,
+		`{"decision":false}`: false,
+		refuse("dst", "equals", "hyperty://a.example/destinations/rooms"): true,
+		refuse("source", "in", "services"):                                true,
+		refuse("source", "like", "hyperty://a.example/d*"):                true,
+		refuse("dstScheme", "equals", "runtime"):                          true,
+		refuse("dst", "equals", "hyperty://a.example/my-destinations"):    false,
+		refuse("domain", "like", "*.example"):                             false,
+		refuse("user", "equals", "ask"):                                   false,
+	} {
+		s := read(t, `{"groups":{"services":["hyperty://a.example/destinations"]},"message":{"rules":[`+rule+`]}}`)
+		if got := s.MaySingleOut(service); got != want {
+			t.Errorf("%s: got %v", rule, got)
+		}
+	}
+}

@@ -230,20 +230,17 @@ func (f field) decodeScalar(text string, to reflect.Value) error {
 		return err
 	case to.CanFloat():
 		n, err := parseNumber(trimmed)
-		if err == nil {
-			nearest, _ := n.Float64()
-			to.SetFloat(nearest)
-		}
+		to.SetFloat(n)
 		return err
 	case to.Type() == reflect.TypeFor[time.Duration]():
-		d, err := ParseDuration(trimmed)
+		d, err := parseDuration(trimmed)
 		to.SetInt(int64(d))
 		return err
 	}
 	parse := parseCount
 	switch f.tag.Get("unit") {
 	case "bytes":
-		parse = ParseSize
+		parse = parseSize
 	case "ms":
 		parse = parseMilliseconds
 	}

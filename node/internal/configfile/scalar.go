@@ -2,7 +2,7 @@ package configfile
 
 import (
 	"fmt"
-	"math/big"
+	"math"
 	"regexp"
 	"strconv"
 	"strings"
@@ -20,52 +20,42 @@ func parseBool(text string) (bool, error) {
 }
 
 var (
-	spaces    = strings.NewReplacer("\u00a0", " ", "\u202f", " ", "\u2009", " ", "\u2019", "'", "\u2212", "-")
-	ungroup   = strings.NewReplacer(" ", "", "'", "", ",", "", ".", "")
-	ambiguous = regexp.MustCompile(`^[+-]?[1-9]\d{0,2}[.,]\d{3}$`)
-	grouped   = regexp.MustCompile(`^[+-]?[1-9]\d{0,2}(([ ']\d{3})+|(,\d{3}){2,}|(\.\d{3}){2,})$`)
-	padded    = regexp.MustCompile(`^[+-]?0+([1-9]\d+)$`)
-	decimal   = regexp.MustCompile(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d{1,2})?$`)
-	quantity  = regexp.MustCompile(`^([+-]?[\d.][\d.,_' ]*(?:[eE][+-]?\d+)?) *([\pL]*) *`)
+	ambiguous = regexp.MustCompile(`^[+-]?([1-9]\d{0,2}[.,]\d{3}|0+[1-9]\d+)$`)
+	grouped   = regexp.MustCompile(`^[+-]?[1-9]\d{0,2}( \d{3})+$`)
+	quantity  = regexp.MustCompile(`^([+-]?[\d.][\d.,_ ]*(?:[eE][+-]?\d+)?) *([\pL]*) *`)
 )
 
-// parseNumber parses a number without rounding, with or without digit grouping. It refuses ambiguous forms such as
-// 1.000 and 010.
-func parseNumber(text string) (*big.Rat, error) {
-	digits := strings.ReplaceAll(strings.TrimSpace(spaces.Replace(text)), "_", "")
-	switch {
-	case ambiguous.MatchString(digits):
-		fraction := strings.TrimSuffix(strings.TrimRight(strings.Replace(digits, ",", ".", 1), "0"), ".")
-		if len(fraction) == len(digits) {
-			fraction += "0"
-		}
-		return nil, fmt.Errorf("%q is ambiguous; write %s or %s", text, ungroup.Replace(digits), fraction)
-	case padded.MatchString(digits):
-		return nil, fmt.Errorf("%q is ambiguous (octal or decimal); remove the leading zero", text)
-	case grouped.MatchString(digits):
-		digits = ungroup.Replace(digits)
+// parseNumber reads a number as Go writes it, or with spaces between the thousands.
+func parseNumber(text string) (float64, error) {
+	digits := strings.TrimSpace(text)
+	if ambiguous.MatchString(digits) {
+		return 0, fmt.Errorf("%q is ambiguous; write it without a thousands separator or a leading zero, and a "+
+			"fraction with another number of decimals", text)
 	}
-	if n, err := strconv.ParseInt(digits, 0, 64); err == nil {
-		return big.NewRat(n, 1), nil
+	if grouped.MatchString(digits) {
+		digits = strings.ReplaceAll(digits, " ", "")
 	}
-	if !decimal.MatchString(digits) {
-		return nil, fmt.Errorf("expected a number such as 100000 or 100 000, got %q", text)
+	n, err := strconv.ParseFloat(digits, 64)
+	if err != nil || math.IsNaN(n) || math.IsInf(n, 0) {
+		return 0, fmt.Errorf("expected a number such as 100000 or 100 000, got %q", text)
 	}
-	n, _ := new(big.Rat).SetString(digits) // cannot fail, because digits matches decimal
 	return n, nil
 }
 
-func whole(n *big.Rat, text string) (int64, error) {
-	if !n.IsInt() {
+func whole(n float64, text string) (int64, error) {
+	if n != math.Trunc(n) {
 		return 0, fmt.Errorf("expected a whole number, got %q", text)
 	}
-	if !n.Num().IsInt64() {
+	if math.Abs(n) >= math.MaxInt64 {
 		return 0, fmt.Errorf("%q is too large", text)
 	}
-	return n.Num().Int64(), nil
+	return int64(n), nil
 }
 
 func parseCount(text string) (int64, error) {
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil && !ambiguous.MatchString(text) {
+		return n, nil // exact beyond 2^53 too
+	}
 	n, err := parseNumber(text)
 	if err != nil {
 		return 0, err
@@ -73,19 +63,18 @@ func parseCount(text string) (int64, error) {
 	return whole(n, text)
 }
 
-var sizeUnits = map[string]int64{
+var sizeUnits = map[string]float64{
 	"": 1, "b": 1, "byte": 1, "bytes": 1, "kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12,
 	"kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40, "ki": 1 << 10, "mi": 1 << 20, "gi": 1 << 30,
 }
 
-// ParseSize reads a number of bytes, such as 4096, 64MiB or 1.5 GB.
-func ParseSize(text string) (int64, error) {
+// parseSize reads a number of bytes, such as 4096, 64MiB or 1.5 GB.
+func parseSize(text string) (int64, error) {
 	if n, err := parseCount(text); err == nil {
 		return n, nil
 	}
-	plain := spaces.Replace(text)
-	parts := quantity.FindStringSubmatch(plain)
-	if parts == nil || parts[0] != plain || sizeUnits[strings.ToLower(parts[2])] == 0 {
+	parts := quantity.FindStringSubmatch(text)
+	if parts == nil || parts[0] != text || sizeUnits[strings.ToLower(parts[2])] == 0 {
 		return 0, fmt.Errorf("expected a size such as 64MiB (units: B, kB, MB, GB, KiB, MiB, GiB), got %q", text)
 	}
 	n, err := parseNumber(parts[1])
@@ -93,9 +82,8 @@ func ParseSize(text string) (int64, error) {
 		return 0, err
 	}
 	unit := sizeUnits[strings.ToLower(parts[2])]
-	n.Mul(n, big.NewRat(unit, 1))
-	if unit > 1 && n.Cmp(big.NewRat(1, 1)) > 0 {
-		n.SetInt(new(big.Int).Quo(n.Num(), n.Denom())) // round down: 0.1GiB is not a whole number of bytes
+	if n *= unit; unit > 1 && n > 1 {
+		n = math.Round(n) // 0.1GiB is not a whole number of bytes
 	}
 	return whole(n, text)
 }
@@ -121,13 +109,13 @@ func durationUnit(name string) time.Duration {
 	return 0
 }
 
-// ParseDuration reads a duration with units, such as 5s, 1h30m or 7 days. Only 0 needs no unit.
-func ParseDuration(text string) (time.Duration, error) {
+// parseDuration reads a duration with units, such as 5s, 1h30m or 7 days. Only 0 needs no unit.
+func parseDuration(text string) (time.Duration, error) {
 	if text == "0" {
 		return 0, nil
 	}
-	sum := new(big.Rat)
-	for rest, more := spaces.Replace(text), true; more; more = rest != "" {
+	var sum float64
+	for rest, more := text, true; more; more = rest != "" {
 		parts := quantity.FindStringSubmatch(rest)
 		if parts == nil || durationUnit(parts[2]) == 0 || rest[0] == '-' {
 			return 0, fmt.Errorf("expected a duration such as 5s (units: ms, s, m, h, d), got %q", text)
@@ -136,7 +124,7 @@ func ParseDuration(text string) (time.Duration, error) {
 		if err != nil {
 			return 0, err
 		}
-		sum.Add(sum, n.Mul(n, big.NewRat(int64(durationUnit(parts[2])), 1)))
+		sum += math.Round(n * float64(durationUnit(parts[2])))
 		rest = rest[len(parts[0]):]
 	}
 	n, err := whole(sum, text)
@@ -148,7 +136,7 @@ func parseMilliseconds(text string) (int64, error) {
 	if n, err := parseCount(text); err == nil || strings.TrimRight(text, "0123456789") != text {
 		return n, err
 	}
-	d, err := ParseDuration(text)
+	d, err := parseDuration(text)
 	if err == nil && d%time.Millisecond != 0 {
 		err = fmt.Errorf("expected whole milliseconds, got %q", text)
 	}

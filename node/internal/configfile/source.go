@@ -11,53 +11,24 @@ import (
 
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
+	"github.com/goccy/go-yaml/lexer"
 	"github.com/goccy/go-yaml/parser"
-
-	"github.com/hyroute/hyroute/internal/textfile"
+	"github.com/goccy/go-yaml/token"
 )
 
-// normalize returns the file as UTF-8 with LF line ends and no byte order mark.
-func normalize(data []byte) string { return string(textfile.Decode(data)) }
-
-var documentMarker = regexp.MustCompile(`^(---|\.\.\.)([ \t]+|$)`)
-
-// singleDocument removes document markers and directives, keeping line numbers, and refuses a second document.
-func singleDocument(text string) (string, error) {
-	lines := strings.Split(text, "\n")
-	started := false
-	ended := 0
-	for i, line := range lines {
-		if strings.ContainsRune(line, 0) {
-			return "", errorAt(i+1, "the file contains a NUL byte; save it as UTF-8 text")
-		}
-		if marker := documentMarker.FindString(line); marker != "" {
-			line = line[len(marker):]
-			if started && ended == 0 {
-				ended = i + 1
-			}
-		}
-		content := strings.TrimLeft(line, " \t")
-		switch {
-		case content == "", !started && line[0] == '%':
-			line = ""
-		case content[0] == '#':
-		case ended > 0:
-			return "", errorAt(ended, "a second YAML document starts here; remove this line to merge the two")
-		default:
-			started = true
-		}
-		lines[i] = line
-	}
-	return strings.Join(lines, "\n"), nil
-}
+var blankLine = regexp.MustCompile(`(?m)^[ \t]+$`) // the parser refuses a tab in one
 
 // parse returns the root of the only document, or nil if the file is empty.
 func parse(text string) (ast.Node, error) {
-	text, err := singleDocument(text)
-	if err != nil {
-		return nil, err
+	tokens := lexer.Tokenize(blankLine.ReplaceAllString(text, ""))
+	tokens = slices.DeleteFunc(tokens, func(t *token.Token) bool { return t.Type == token.CommentType })
+	for i, t := range tokens {
+		// The parser silently drops all that follows an empty document.
+		if i > 0 && t.Type == token.DocumentHeaderType && tokens[i-1].Type == t.Type {
+			return nil, errorAt(t.Position.Line, "a second YAML document starts here; remove this line")
+		}
 	}
-	file, err := parser.ParseBytes([]byte(text), 0)
+	file, err := parser.Parse(tokens, 0)
 	if syntax, ok := errors.AsType[yaml.Error](err); ok && syntax.GetToken() != nil {
 		line := syntax.GetToken().Position.Line
 		cause := syntax.GetMessage()
@@ -73,10 +44,21 @@ func parse(text string) (ast.Node, error) {
 		// The source line is left out because it may hold a secret.
 		return nil, errorAt(line, "invalid YAML: %s", cause)
 	}
-	if err != nil || len(file.Docs) == 0 {
+	if err != nil {
 		return nil, err
 	}
-	return file.Docs[0].Body, nil
+	var root ast.Node
+	for _, document := range file.Docs {
+		if document.Body == nil || document.Body.Type() == ast.DirectiveType {
+			continue
+		}
+		if root != nil {
+			return nil, errorAt(document.Body.GetToken().Position.Line,
+				"this is in a second YAML document; remove the --- or ... before it")
+		}
+		root = document.Body
+	}
+	return root, nil
 }
 
 const quoteHint = `a value that starts with # or * needs quotes, as in "#"`

@@ -6,6 +6,8 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/token"
+
+	"github.com/hyroute/hyroute/internal/textfile"
 )
 
 // kind is the shape of a value, as error messages name it.
@@ -49,8 +51,12 @@ type treeBuilder struct {
 }
 
 func readTree(data []byte) (*value, error) {
+	text, err := textfile.Decode(data)
+	if err != nil {
+		return nil, errorAt(1, "%v", err)
+	}
 	b := treeBuilder{anchors: map[string]value{}}
-	root, err := parse(b.variables.maskColons(b.variables.mask(normalize(data))))
+	root, err := parse(b.variables.maskColons(b.variables.mask(string(text))))
 	if err != nil {
 		return nil, err
 	}

@@ -29,9 +29,11 @@ export function nodeUrl(given: string | URL, page: string | undefined = globalTh
 
 /** Applies `nodeUrl` to one location, to an array, or to a comma-separated list. */
 export function nodeUrls(given: string | URL | readonly (string | URL)[]): URL[] {
-  // A password, a query or an unusual path may hold commas. Then only a scheme starts the next URL.
-  const separator = /[@?]|[^:/]\/(?!\s*(?:ws\/?)?(?:,|$))/.test(String(given)) ? /,\s*(?=(?:ws|http)s?:)/ : ",";
-  const list = typeof given === "string" ? given.split(separator) : [given].flat();
+  const list = typeof given === "string" ? given.split(",") : [given].flat();
+  // Otherwise the rest of a path or a query with a comma would be taken for a host.
+  if (typeof given === "string" && list.some((url) => String(url).includes("://") !== given.includes("://"))) {
+    throw badOption("the node URL", "a list in which each URL has a scheme; a comma within one is %2C", given);
+  }
   if (!list.length) throw badOption("the node URL", "a non-empty list", given);
   return list.map((url) => nodeUrl(url));
 }

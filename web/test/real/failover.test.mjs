@@ -21,13 +21,15 @@ async function serve(t, onSocket) {
 
 test("URL lists are arrays or joined by commas", () => {
   assert.equal(nodeUrls(["a:1", new URL("https://b")]).join(" "), "ws://a:1/ws wss://b/ws");
-  assert.equal(nodeUrls("ws://a/ws?x=1,2, http://b").join(" "), "ws://a/ws?x=1,2 ws://b/ws");
-  assert.equal(
-    nodeUrls("a.org,ws://b/ws, c:3/,:4").join(" "),
-    "wss://a.org/ws ws://b/ws ws://c:3/ws ws://localhost:4/ws",
-  );
-  for (const one of ["ws://a/x,y/ws", "ws://user:p,q@a/ws"]) assert.equal(nodeUrls(one).join(" "), one);
-  for (const bad of [[], ["a:1", undefined], "a:1,"]) assert.throws(() => nodeUrls(bad), { code: "bad-option" });
+  assert.equal(nodeUrls("ws://a/ws?x=1%2C2, http://b").join(" "), "ws://a/ws?x=1%2C2 ws://b/ws");
+  assert.equal(nodeUrls("a.org, c:3/,:4").join(" "), "wss://a.org/ws ws://c:3/ws ws://localhost:4/ws");
+  for (const one of ["ws://a/x,y/ws", "ws://a/ws?x=1,2", "ws://user:p,q@a/ws"]) {
+    assert.equal(nodeUrls([one]).join(" "), one);
+    assert.throws(() => nodeUrls(one), { code: "bad-option" });
+  }
+  for (const bad of [[], ["a:1", undefined], "a:1,", "ws://a,b:2"]) {
+    assert.throws(() => nodeUrls(bad), { code: "bad-option" });
+  }
 });
 
 test("one attempt passes a broken and a paused node, and a node that falls silent is given up", async (t) => {

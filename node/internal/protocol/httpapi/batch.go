@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"strconv"
 	"time"
@@ -45,10 +44,8 @@ var contentTypes = [...]string{
 
 // batch starts all messages in order before it waits for any, so that they share disk syncs and timeouts.
 func (s *Service) batch(c *call) *response {
-	messages, err := parseBatch(c.value.contentType, c.value.body)
-	if errors.Is(err, errCharset) {
-		return failure(415, "unsupported-payload", "", "%v", err)
-	} else if err != nil {
+	messages, err := parseBatch(c.value.body)
+	if err != nil {
 		return failure(400, "unsupported-payload", "", "no message was sent: %v", err)
 	}
 	cost := len(c.value.body)

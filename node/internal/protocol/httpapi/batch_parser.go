@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -38,24 +37,11 @@ type batchParser struct {
 	headers  int      // in all messages; limited here, because the budget is charged only after parsing
 }
 
-// parseBatch parses the body of a batch. Like jsonValue, it uses the declared charset only if parsing as UTF-8 fails.
-func parseBatch(contentType string, body []byte) ([]batchMessage, error) {
-	messages, invalid := parseBatchInUTF8(withoutBOM(body))
-	if invalid == nil {
-		return messages, nil
-	}
-	converted, body, err := toUTF8(contentType, body)
-	if err != nil || converted == contentType {
-		return nil, cmp.Or(err, invalid)
-	}
-	return parseBatchInUTF8(body)
-}
-
-func parseBatchInUTF8(body []byte) ([]batchMessage, error) {
+func parseBatch(body []byte) ([]batchMessage, error) {
 	if !utf8.Valid(body) {
-		return nil, errors.New("the body is not valid UTF-8")
+		return nil, errors.New("the body is not valid UTF-8, as JSON must be")
 	}
-	p := batchParser{Scanner: jsontext.Scanner{JSON: body}}
+	p := batchParser{Scanner: jsontext.Scanner{JSON: withoutBOM(body)}}
 	p.Space()
 	problem := p.object(func(key []byte) string {
 		switch {

@@ -186,7 +186,7 @@ func TestAMalformedBatchSendsNothing(t *testing.T) {
 	s.call("POST batch", batchOf()).is(200, `{"results":[]}`)
 	r := s.call("POST batch", batchOf(`{"queue": "a", "bytes": "!"}`, `{"queue": "a", "cbor": ""}`,
 		`{"queue": "a", "text": "", "ttl": 1, "delay": 1}`, `{"queue": "a", "text": "`+strings.Repeat("x", 1025)+`"}`,
-		"{\"queue\": \"a\", \"text\": \"K\xf6ln\"}"), "Content-Type", "application/json; charset=latin1")
+		`{"queue": "a", "text": "Köln"}`), "Content-Type", "application/json; charset=latin1")
 	equal(t, fmt.Sprint(decode[batchResults](r)), "{[{400} {400} {400} {413} {200}]}")
 	equal(t, fmt.Sprint(s.waiting("a")), "[Köln]")
 }

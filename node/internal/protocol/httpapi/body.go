@@ -7,12 +7,12 @@ import (
 	"io"
 	"math"
 	"os"
-	"slices"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/fxamacker/cbor/v2"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/rooms"
@@ -62,7 +62,7 @@ func (c *call) readValue(memory *budget.Budget, limit int) *response {
 		return refusal
 	}
 	if c.route.pattern == batchPattern { // it is JSON whatever its type, and is checked as it is parsed
-		c.value = value{message.JSON, header.Get("Content-Type"), body}
+		c.value = value{message.JSON, jsonType, body}
 		return nil
 	}
 	var err error
@@ -148,7 +148,8 @@ func valueOf(contentType string, body []byte) (value, error) {
 	case kind == "" || kind == formType:
 		return guessValue(contentType, body)
 	case kind == jsonType || strings.HasPrefix(kind, "application/") && strings.HasSuffix(kind, "+json"):
-		return jsonValue(contentType, body)
+		body = withoutBOM(body)
+		return value{message.JSON, contentType, body}, checkJSON(body) // RFC 8259 gives the charset no meaning
 	case kind == cborType || strings.HasPrefix(kind, "application/") && strings.HasSuffix(kind, "+cbor"):
 		if err := cborChecker.Wellformed(body); err != nil {
 			return value{}, fmt.Errorf("the body is not valid CBOR: %w", err)
@@ -164,58 +165,28 @@ func valueOf(contentType string, body []byte) (value, error) {
 	return value{message.Text, contentType, body}, err
 }
 
-// jsonValue checks a body that is declared as JSON. It uses the charset only if the body is not JSON in UTF-8, because
-// RFC 8259 gives that parameter no meaning and some libraries add a wrong one.
-func jsonValue(contentType string, body []byte) (value, error) {
-	if text := withoutBOM(body); checkJSON(text) == nil {
-		return value{message.JSON, contentType, text}, nil
-	}
-	contentType, body, err := toUTF8(contentType, body)
-	if err == nil {
-		err = checkJSON(withoutBOM(body))
-	}
-	return value{message.JSON, contentType, body}, err
-}
-
 // guessValue infers the form of a body without a type. A body that begins like JSON must be valid JSON; otherwise a
-// quoting mistake in a shell would be delivered as a string.
+// quoting mistake in a shell would be delivered as a string, and JSON in another encoding as bytes.
 func guessValue(contentType string, body []byte) (value, error) {
-	if text := withoutBOM(body); checkJSON(text) == nil { // as in jsonValue
-		return value{message.JSON, jsonType, text}, nil
-	}
 	_, body, err := toUTF8(contentType, body)
 	if err != nil {
 		return value{}, err
 	}
-	switch start, notJSON := bytes.TrimSpace(withoutBOM(body)), checkJSON(withoutBOM(body)); {
-	case notJSON == nil:
-		return value{message.JSON, jsonType, body}, nil
-	case resemblesForeignJSON(body):
-		return value{}, errors.New("the body looks like JSON, but is not UTF-8; declare its charset, or send it as " +
-			bytesType)
-	case !utf8.Valid(body):
-		return value{form: message.Bytes, body: body}, nil
-	case len(start) > 0 && (start[0] == '{' || start[0] == '['):
+	notJSON := checkJSON(withoutBOM(body))
+	if notJSON == nil {
+		return value{message.JSON, jsonType, withoutBOM(body)}, nil
+	}
+	start, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), body[:min(len(body), 1<<10)])
+	start = bytes.TrimSpace(start)
+	switch isText, likeJSON := utf8.Valid(body), bytes.IndexAny(start, "{[") == 0; {
+	case likeJSON && isText:
 		return value{}, fmt.Errorf("%w; to send it as a string, set the Content-Type text/plain", notJSON)
+	case likeJSON:
+		return value{}, errors.New("the body begins like JSON, but is not UTF-8; convert it, or send it as " + bytesType)
+	case isText:
+		return value{form: message.Text, body: body}, nil
 	}
-	return value{form: message.Text, body: body}, nil
-}
-
-// resemblesForeignJSON reports whether a body looks like JSON in a charset other than UTF-8. Binary data that happens
-// to begin like JSON is recognized by its control characters.
-func resemblesForeignJSON(body []byte) bool {
-	start := bytes.TrimLeft(withoutBOM(body), "\x00\t\n\r ")
-	wide := bytes.HasPrefix(start, []byte{0xff, 0xfe}) || bytes.HasPrefix(start, []byte{0xfe, 0xff})
-	if wide {
-		start = bytes.TrimLeft(start[2:], "\x00\t\n\r ")
-	}
-	if len(start) == 0 || strings.IndexByte(`{["`, start[0]) < 0 || utf8.Valid(body) && bytes.IndexByte(body, 0) < 0 {
-		return false
-	}
-	if start[0] == '"' && !bytes.HasSuffix(bytes.TrimRight(start, "\x00\t\n\r "), []byte{'"'}) {
-		return false
-	}
-	return wide || !slices.ContainsFunc(start, func(b byte) bool { return b > 0 && b < ' ' && !unicode.IsSpace(rune(b)) })
+	return value{form: message.Bytes, body: body}, nil
 }
 
 func withoutBOM(body []byte) []byte { return bytes.TrimPrefix(body, []byte("\uFEFF")) }
@@ -229,10 +200,10 @@ func checkJSON(body []byte) error {
 		problem = s.Unexpected("the end")
 	}
 	switch {
+	case !utf8.Valid(body):
+		return errors.New("the body is not valid UTF-8, as JSON must be")
 	case problem != "":
 		return errors.New("the body is not valid JSON: " + problem + s.Where())
-	case !utf8.Valid(body):
-		return errors.New("the body is not valid UTF-8")
 	}
 	return nil
 }
