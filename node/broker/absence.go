@@ -8,12 +8,9 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// SetAbsent says whether the client of a private subscription or of a temporary queue is absent. Such a queue goes on
-// collecting, but as a cache: it causes no refusal, and is deleted when its memory is needed. SetAbsent reports false
-// if the queue has ended, or if its broker cannot do this.
-func SetAbsent(subscription Queue, absent bool) bool {
-	q, ok := subscription.(*queue)
-	if !ok || q.entry != nil {
+// SetAbsent implements Queue.
+func (q *queue) SetAbsent(absent bool) bool {
+	if q.entry != nil {
 		return false
 	}
 	q.tables.mu.RLock()

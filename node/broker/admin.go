@@ -17,21 +17,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// Admin is a Broker whose queues an operator can inspect and repair. Its methods work on waiting messages in delivery
-// order, and ignore those that consumers hold. A limit of 0 means all. They fail with ErrNoAddress if the queue does
-// not exist.
-type Admin interface {
-	// Peek returns up to limit messages without removing them, and the total number waiting. It may return fewer if the
-	// messages are large and on disk.
-	Peek(queue address.Destination, limit int) (messages []*Message, waiting int, err error)
-	// Purge drops messages and returns how many.
-	Purge(queue address.Destination, limit int) (int, error)
-	// Requeue moves dead letters back to the queue where they failed, and returns how many it moved. Each move is
-	// atomic. Messages that cannot be moved stay where they are, and the error gives the first cause.
-	Requeue(queue address.Destination, o RequeueOptions) (int, error)
-}
-
-// RequeueOptions are the options of Admin.Requeue.
+// RequeueOptions are the options of Memory.Requeue.
 type RequeueOptions struct {
 	Limit int
 	// To, if set, is a queue that receives the messages instead of the queues where they failed.
@@ -54,7 +40,9 @@ func orAll(limit int) int {
 // peekBytes bounds what Peek reads from disk.
 const peekBytes = 32 << 20
 
-// Peek implements Admin.
+// Peek returns up to limit waiting messages in delivery order, and the total number waiting. It may return fewer if the
+// messages are large and on disk. Here and in Purge and Requeue, a limit of 0 means all, messages that consumers hold
+// are ignored, and a missing queue is an ErrNoAddress.
 func (b *Memory) Peek(d address.Destination, limit int) ([]*Message, int, error) {
 	q, err := b.tables().existingQueue(d)
 	if err != nil {
@@ -74,7 +62,7 @@ func (b *Memory) Peek(d address.Destination, limit int) ([]*Message, int, error)
 	return append(messages, delayed...), total, err
 }
 
-// Purge implements Admin.
+// Purge drops waiting messages and returns how many.
 func (b *Memory) Purge(d address.Destination, limit int) (int, error) {
 	q, err := b.tables().existingQueue(d)
 	if err != nil {
@@ -91,7 +79,8 @@ func (q *queue) purge(limit int) (int, error) {
 	return q.backlog.dropFirst(min(orAll(limit), q.unassigned()), drops.Purged), nil
 }
 
-// Requeue implements Admin.
+// Requeue moves dead letters back to the queue where they failed, and returns how many it moved. Each move is atomic.
+// Messages that cannot be moved stay where they are, and the error gives the first cause.
 func (b *Memory) Requeue(d address.Destination, o RequeueOptions) (moved int, first error) {
 	ts := b.tables()
 	q, err := ts.existingQueue(d)
@@ -240,17 +229,6 @@ func (mv *move) perform() (done bool, err error) {
 	return true, nil
 }
 
-// SubscriptionAdmin is a Broker whose named subscriptions an operator can manage. Its methods fail with ErrNoAddress if
-// the subscription does not exist.
-type SubscriptionAdmin interface {
-	// Subscriptions returns all subscriptions that have an ID, in no particular order.
-	Subscriptions() []SubscriptionState
-	// PurgeSubscription is Admin.Purge for a subscription.
-	PurgeSubscription(id ID, limit int) (int, error)
-	// DeleteSubscription deletes a subscription with its messages. It fails with ErrInUse if there is a consumer.
-	DeleteSubscription(id ID) error
-}
-
 // ErrInUse means that a subscription cannot be deleted because it has a consumer.
 var ErrInUse = errors.New("the subscription has a connected consumer; stop that client first, or purge instead")
 
@@ -272,8 +250,7 @@ func (id ID) UniqueName() string {
 	return "subscription:///" + strings.ToLower(base32.StdEncoding.EncodeToString(digest[:15]))
 }
 
-// Subscriptions implements SubscriptionAdmin. It takes the broker's lock anew for each subscription, because a writer
-// that waited for the whole list would stop all senders.
+// Subscriptions returns all subscriptions that have an ID, in no particular order.
 func (b *Memory) Subscriptions() []SubscriptionState {
 	queues := b.tables().allSubscriptions()
 	all := make([]SubscriptionState, 0, len(queues))
@@ -322,7 +299,7 @@ func (q *queue) subscriptionState(now time.Time) (s SubscriptionState, exists bo
 	return s, true
 }
 
-// PurgeSubscription implements SubscriptionAdmin.
+// PurgeSubscription is Purge for a subscription.
 func (b *Memory) PurgeSubscription(id ID, limit int) (int, error) {
 	ts := b.tables()
 	ts.mu.RLock()
@@ -334,7 +311,7 @@ func (b *Memory) PurgeSubscription(id ID, limit int) (int, error) {
 	return q.purge(limit)
 }
 
-// DeleteSubscription implements SubscriptionAdmin.
+// DeleteSubscription deletes a subscription with its messages. It fails with ErrNoAddress or ErrInUse.
 func (b *Memory) DeleteSubscription(id ID) error {
 	ts := b.tables()
 	ts.mu.Lock()

@@ -18,7 +18,7 @@ func TestNothingNewIsStoredOnceTheReserveIsUsed(t *testing.T) {
 	f.must(f.post(&Message{To: topicAt("state"), Body: []byte("on"), QoS: 1, Retain: true}))
 	old := f.subscribe("old", "t")
 	f.must(f.ensure(topicAt("t")))
-	f.must(Sync(f))
+	f.must(f.Sync())
 	log.Exhausted.Store(true)
 	before := f.resources().journal.Stats().LiveBytes
 
@@ -27,7 +27,7 @@ func TestNothingNewIsStoredOnceTheReserveIsUsed(t *testing.T) {
 	for what, err := range map[string]error{
 		"subscription": subscription, "named queue": named,
 		"queue":                  f.Create(Address{Destination: queueAt("new")}),
-		"binding":                ApplyWait(f, Bind{old, Binding{Filter: "other", QoS: 1}}),
+		"binding":                old.TryBind(Binding{Filter: "other", QoS: 1}),
 		"empty retained message": f.post(&Message{To: topicAt("t"), QoS: 1, Retain: true}),
 	} {
 		if !errors.Is(err, ErrDiskFull) {
@@ -50,7 +50,7 @@ func TestPublishNeedsDiskSpaceForEachSubscription(t *testing.T) {
 		f.subscribe(fmt.Sprint(i), "t")
 	}
 	f.must(f.post(textTo(queueAt("q"), "first")))
-	LimitDisk(f, f.resources().journal.Stats().LogBytes+10_000)
+	f.LimitDisk(f.resources().journal.Stats().LogBytes + 10_000)
 	f.fails(f.post(sentBy("", topicAt("t"), 1)), ErrDiskFull)
 	f.must(f.post(textTo(queueAt("q"), "second")))
 }
@@ -74,7 +74,7 @@ func TestWhoPaysForANamedQueue(t *testing.T) {
 			f := limited(restoreFixture(t, log, settings))
 			c.queue.Destination = named
 			f.must(f.ensure(named))
-			f.must(CreateQueue(f, c.queue))
+			f.must(f.CreateQueue(c.queue))
 			before := f.usages()
 			f.must(f.post(sentBy("shop", c.to, 1000)))
 			after := f.usages()

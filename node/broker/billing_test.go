@@ -17,7 +17,7 @@ import (
 const testQuota = 20_000
 
 func limited(f fixture) fixture {
-	LimitStorage(f.Memory, func(string) int { return testQuota })
+	f.Memory.Admission().Quotas.SetLimit(func(string) int { return testQuota })
 	return f
 }
 
@@ -49,7 +49,7 @@ func TestStorageQuotaHoldsUnderRandomUseAndRestarts(t *testing.T) {
 		f := limited(restoreFixture(t, log, Settings{}))
 		named := address.Destination{Routing: address.Multicast, Name: "t.named", Queue: "q"}
 		f.must(f.Create(Address{Destination: topicAt(named.Name)}))
-		f.must(CreateQueue(f, Address{Destination: named, User: "u0"}))
+		f.must(f.CreateQueue(Address{Destination: named, User: "u0"}))
 		places := []address.Destination{
 			queueAt("a"), queueAt("b"), queueAt("ring?ring-size=2"), queueAt("values?last-value=true"),
 			topicAt("t.x"), topicAt("t.y"), topicAt(named.Name),
@@ -87,7 +87,7 @@ func TestStorageQuotaHoldsUnderRandomUseAndRestarts(t *testing.T) {
 				}
 			}
 		}
-		f.must(Sync(f.Memory))
+		f.must(f.Memory.Sync())
 		before, after := fmt.Sprint(f.usages()), fmt.Sprint(restoreFixture(t, log.Crash(), Settings{}).usages())
 		if before != after || refusals == 0 {
 			t.Errorf("seed %d, %d refusals: %s before the restart, and %s after it", seed, refusals, before, after)

@@ -9,15 +9,8 @@ import (
 // Suspicion counts how often the message was jobblame.Suspected. A restart of the broker forgets that.
 func (d *Delivery) Suspicion() int { return int(d.suspicion) }
 
-// CloseWithBlame is Consumer.Close for a caller who knows more than which deliveries were Seen. blame runs under the
-// queue's lock. A consumer of another node's queue is closed as usual.
-func CloseWithBlame(c Consumer, blame func(*Delivery) jobblame.Blame) {
-	if local, ok := c.(*consumer); ok {
-		local.close(blame)
-	} else {
-		c.Close()
-	}
-}
+// CloseWithBlame implements Consumer.
+func (c *consumer) CloseWithBlame(blame func(*Delivery) jobblame.Blame) { c.close(blame) }
 
 // blameFirstSeen is the blame for a consumer that handles its messages one at a time, and settles each at once.
 func blameFirstSeen(held []*Delivery) func(*Delivery) jobblame.Blame {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hyroute/hyroute/node/internal/jobblame"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 	"github.com/hyroute/hyroute/runtime/address"
 )
@@ -12,6 +13,9 @@ import (
 // A Broker manages addresses and the queues that collect the messages sent to them. Its methods are safe for concurrent
 // use.
 type Broker interface {
+	// Local returns the broker of this node's own destinations, which does not forward to peer nodes.
+	Local() *Memory
+
 	// Create creates an address. An existing address keeps its settings, but becomes lasting if a.Lasting is set.
 	Create(a Address) error
 	// Has reports whether the address exists and, if d names a queue, whether that queue exists too.
@@ -37,6 +41,16 @@ type Broker interface {
 	// SendAll sends each message to its To address. After an error no message was sent, except for those already
 	// forwarded to other nodes.
 	SendAll(messages []*Message) error
+	// Commit performs all of a batch, or none of it, and lets a caller have many in flight while the broker stores them.
+	// Batches take effect, and report success, in call order; a refusal may be reported ahead of earlier ones. done is
+	// called exactly once, with no broker lock held, possibly before Commit returns. It must not block.
+	Commit(batch Batch, done func(error))
+	// Stage is Send without the wait for the journal. The caller must call Sync before it confirms the message.
+	Stage(m *Message) error
+	// Sync waits until a durable broker has stored all changes so far. Send, SendAll and Commit wait for that
+	// themselves. All other operations take effect in memory first, so a protocol must call Sync before it passes on a
+	// delivery or confirms anything. After an error, the protocol must close the client's connection.
+	Sync() error
 	// Retained returns the retained message of a topic or, if pattern is set, those of all topics that filter matches.
 	Retained(filter string, pattern bool) []*Message
 
@@ -52,21 +66,40 @@ type Broker interface {
 // A Queue holds messages until a consumer accepts or rejects them.
 type Queue interface {
 	// Bind subscribes the queue to a topic or a pattern, replacing any binding with the same filter. Bind cannot fail,
-	// so it may exceed the memory budget. For a client's request, use Apply with the Bind change instead.
+	// so it may exceed the memory budget. For a client's request, use TryBind.
 	Bind(b Binding)
+	// TryBind is Bind, but fails if the memory budget is used up or the queue is deleted.
+	TryBind(b Binding) error
 	// Collect makes b the queue's only binding. If the queue had different bindings, Collect drops its messages, or
 	// fails with ErrExclusive if the queue has consumers.
 	Collect(b Binding) error
 	// Unbind removes the binding with that filter, and reports whether there was one.
 	Unbind(filter string) bool
+	// SetGuard replaces the guard of a binding, as when its subscriber logs in again.
+	SetGuard(filter string, g Guard)
+	// FollowScope makes it a loss when a permission of a subscription with one binding returns. Call it when the
+	// subscriber arrives, and whenever its permissions may have changed.
+	FollowScope()
+	// SetAbsent says whether the client of a private subscription or of a temporary queue is absent. Such a queue goes
+	// on collecting, but as a cache: it causes no refusal, and is deleted when its memory is needed. SetAbsent reports
+	// false if the queue has ended, is stored or is a peer's.
+	SetAbsent(absent bool) bool
 	// Add adds a message as if it had matched b. If m.Stored is set, Add uses the topic's current retained message
 	// instead of m, and does nothing if there is none.
 	Add(m *Message, b Binding)
+	// AddAsOfNow returns a form of Add that skips the messages which are retained after this call, because a bound
+	// queue gets those when they are published.
+	AddAsOfNow() func(*Message, Binding)
 	// Consume adds a consumer that delivers to r. The consumer starts without credit. Consume fails with ErrExclusive,
 	// or with ErrNoAddress if the queue is deleted.
 	Consume(r Receiver, o ConsumerOptions) (Consumer, error)
 	// Browse returns the waiting messages without removing them.
 	Browse() []*Message
+	// Page returns up to limit waiting messages that match, in delivery order, and advances the position. It may return
+	// fewer to bound their size; only an empty page means the end.
+	Page(at *Position, s *Selector, limit int) ([]*Message, error)
+	// BrowsePages visits the waiting messages that match, up to limit at a time.
+	BrowsePages(s *Selector, limit int, visit func([]*Message) error) error
 	// Delete deletes the queue and its messages. Its consumers receive no further deliveries.
 	Delete()
 }
@@ -75,6 +108,11 @@ type Queue interface {
 type Consumer interface {
 	// Grant adds credit for that many deliveries. Settling a delivery does not restore its credit.
 	Grant(deliveries int)
+	// Revoke takes back credit for up to that many deliveries, and returns how much it took.
+	Revoke(deliveries int) int
+	// Drain delivers as many messages as the credit allows, then revokes the remaining credit and returns it. It may
+	// block.
+	Drain() (unused int)
 	// Suspend stops deliveries until Resume. The consumer keeps its unsettled deliveries.
 	Suspend()
 	// Resume continues a suspended consumer with a new receiver and no credit.
@@ -83,6 +121,27 @@ type Consumer interface {
 	// delivery that was marked Seen counts as a failed attempt, so a message that crashes its consumer does not use up
 	// the attempts of the others.
 	Close()
+
+	// Retire stops the deliveries to a consumer that will close once it has settled what it holds. Unlike Suspend, it
+	// keeps other consumers from the groups of those messages. Call it again when the consumer holds fewer.
+	Retire()
+	// CloseWithBlame is Close for a caller who knows more than which deliveries were Seen. blame runs under the queue's
+	// lock. A consumer of a peer's queue is closed as usual.
+	CloseWithBlame(blame func(*Delivery) jobblame.Blame)
+	// GiveBack returns deliveries that no handler has had, all at once, so that other consumers get them in order. It
+	// frees the groups of which the consumer then holds nothing. The consumer must be local, and have no credit.
+	GiveBack(deliveries []*Delivery)
+	// Reclaim redelivers to a local consumer the waiting messages that it held before a restart, regardless of its
+	// credit. held selects those messages by their StoredID. Reclaim may wait for the disk.
+	Reclaim(held func(storedID uint64) bool)
+
+	// Losses returns the losses of the consumer's queue, or nil for a browser.
+	Losses() *Losses
+	// ReachedRevision is Losses.Revision for a subscription's only consumer. It leaves out each loss until the messages
+	// that precede it are settled.
+	ReachedRevision() uint64
+	// HasLossAhead reports whether ReachedRevision may be behind Losses.Revision. It takes no lock.
+	HasLossAhead() bool
 }
 
 // A Receiver receives a consumer's deliveries. Deliver must not block or call the broker. On a durable broker, call

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/budget"
+	"github.com/hyroute/hyroute/node/internal/jobblame"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
@@ -13,17 +14,10 @@ import (
 // value is the start. A Position stays valid as messages are added and removed.
 type Position [MaxPriority + 1]uint64
 
-// A Pager is a Queue that can be browsed in parts, without keeping state for the reader.
-type Pager interface {
-	// Page returns up to limit waiting messages that match, in delivery order, and advances the position. It may return
-	// fewer to bound their size; only an empty page means the end.
-	Page(at *Position, s *Selector, limit int) ([]*Message, error)
-}
-
 // pageBytes is the size at which a result of Page ends.
 const pageBytes = 256 << 10
 
-// Page implements Pager.
+// Page implements Queue.
 func (q *queue) Page(at *Position, s *Selector, limit int) ([]*Message, error) {
 	return q.page(at, s, limit, math.MaxUint64)
 }
@@ -71,23 +65,13 @@ func (q *queue) first(count, bytes int) ([]*Message, error) {
 	return all, nil
 }
 
-// BrowsePages visits the waiting messages that match, up to limit at a time. On a local queue it skips messages that
-// arrive meanwhile, so it terminates however fast they arrive.
-func BrowsePages(from Queue, s *Selector, limit int, visit func([]*Message) error) error {
-	var next func(*Position) ([]*Message, error)
-	switch q := from.(type) {
-	case *queue:
-		q.mu.Lock()
-		last := q.lastNumber
-		q.mu.Unlock()
-		next = func(at *Position) ([]*Message, error) { return q.page(at, s, limit, last) }
-	case Pager:
-		next = func(at *Position) ([]*Message, error) { return q.Page(at, s, limit) }
-	default:
-		return visit(slices.DeleteFunc(q.Browse(), func(m *Message) bool { return !s.Matches(m) }))
-	}
+// BrowsePages implements Queue. It skips messages that arrive meanwhile, so it terminates however fast they arrive.
+func (q *queue) BrowsePages(s *Selector, limit int, visit func([]*Message) error) error {
+	q.mu.Lock()
+	last := q.lastNumber
+	q.mu.Unlock()
 	for at := new(Position); ; {
-		page, err := next(at)
+		page, err := q.page(at, s, limit, last)
 		if err != nil || len(page) == 0 {
 			return err
 		}
@@ -260,7 +244,7 @@ func (b *browser) Grant(deliveries int) {
 	}
 }
 
-// Revoke implements Revoker.
+// Revoke implements Consumer.
 func (b *browser) Revoke(deliveries int) int {
 	b.queue.mu.Lock()
 	defer b.queue.mu.Unlock()
@@ -269,7 +253,7 @@ func (b *browser) Revoke(deliveries int) int {
 	return taken
 }
 
-// Drain implements Revoker.
+// Drain implements Consumer.
 func (b *browser) Drain() (unused int) {
 	b.queue.mu.Lock()
 	defer b.queue.mu.Unlock()
@@ -296,6 +280,16 @@ func (b *browser) Close() {
 	defer b.queue.mu.Unlock()
 	b.queue.browsers.remove(b)
 }
+
+// A browser holds no messages and loses none, so the remaining methods of Consumer have nothing more to do.
+
+func (b *browser) Retire()                                       { b.Suspend() }
+func (b *browser) CloseWithBlame(func(*Delivery) jobblame.Blame) { b.Close() }
+func (*browser) GiveBack([]*Delivery)                            {}
+func (*browser) Reclaim(func(uint64) bool)                       {}
+func (*browser) Losses() *Losses                                 { return nil }
+func (*browser) HasLossAhead() bool                              { return false }
+func (*browser) ReachedRevision() uint64                         { return 0 }
 
 func (b *browser) end() {
 	b.closed = true

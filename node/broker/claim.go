@@ -10,8 +10,8 @@ type Claim struct {
 	priority, attempt int
 }
 
-// ClaimOf returns the claim to a delivery that is not yet settled.
-func ClaimOf(d *Delivery) Claim {
+// Claim returns the claim to a delivery that is not yet settled.
+func (d *Delivery) Claim() Claim {
 	q, isLocal := d.Giver.(*queue)
 	if !isLocal {
 		return Claim{}

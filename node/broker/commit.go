@@ -16,12 +16,7 @@ func (b *Memory) SendAll(messages []*Message) error {
 	return inDoubt(b.resources().journal.Sync())
 }
 
-// Apply implements Async.
-func (b *Memory) Apply(change Change, done func(error)) {
-	complete(b.resources().journal, change.apply(b), done)
-}
-
-// Commit implements Async. A type that embeds Memory to forward messages to other nodes must override it.
+// Commit implements Broker. A type that embeds Memory to forward messages to other nodes must override it.
 func (b *Memory) Commit(batch Batch, done func(error)) {
 	for _, m := range batch.Sends {
 		if m.To.Host != "" {

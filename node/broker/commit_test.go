@@ -49,16 +49,9 @@ func TestCommitOnABrokerThatIsNotAsync(t *testing.T) {
 	f.holds(f.queue("q"), "next")
 }
 
-func TestApply(t *testing.T) {
+func TestADeletedQueueRefusesBindings(t *testing.T) {
 	f := newFixture(t, Settings{})
-	q, m := f.subscribe("s", "t"), textTo(topicAt("t"), "x")
-	for _, change := range []Change{CreateAddress{Address{Destination: m.To}}, Unbind{q, "t"}} {
-		f.must(ApplyWait(f, change))
-		f.must(f.Send(m.To, m))
-		f.holds(q, "x")
-	}
-	f.must(ApplyWait(f, DeleteAddress{m.To}))
-	f.fails(f.Send(m.To, m), ErrNoAddress)
-	f.must(ApplyWait(f, DeleteQueue{q}))
+	q := f.subscribe("s", "t")
+	q.Delete()
 	f.fails(f.bindTo(q, "t"), ErrNoAddress)
 }

@@ -122,14 +122,8 @@ func (c *consumer) close(blame func(*Delivery) jobblame.Blame) {
 	q.deleteIfOrphaned()
 }
 
-// Retire stops the deliveries to a consumer that will close once it has settled what it holds. Unlike Suspend, it keeps
-// other consumers from the groups of those messages. Call it again when the consumer holds fewer.
-func Retire(retiring Consumer) {
-	c, isLocal := retiring.(*consumer)
-	if !isLocal {
-		retiring.Suspend()
-		return
-	}
+// Retire implements Consumer.
+func (c *consumer) Retire() {
 	q := c.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -148,39 +142,14 @@ func Retire(retiring Consumer) {
 	q.dispatcher.update()
 }
 
-// A Revoker is a Consumer whose credit can be taken back.
-type Revoker interface {
-	// Revoke takes back credit for up to that many deliveries, and returns how much it took.
-	Revoke(deliveries int) int
-	// Drain delivers as many messages as the credit allows, then revokes the remaining credit and returns it. It may
-	// block.
-	Drain() (unused int)
-}
-
-// Revoke is Revoker.Revoke for any Consumer. If c is not a Revoker, it keeps its credit and Revoke returns 0.
-func Revoke(c Consumer, deliveries int) int {
-	if r, ok := c.(Revoker); ok {
-		return r.Revoke(deliveries)
-	}
-	return 0
-}
-
-// Drain is Revoker.Drain for any Consumer. If c is not a Revoker, it keeps its credit and Drain returns 0.
-func Drain(c Consumer) (unused int) {
-	if r, ok := c.(Revoker); ok {
-		return r.Drain()
-	}
-	return 0
-}
-
-// Revoke implements Revoker.
+// Revoke implements Consumer.
 func (c *consumer) Revoke(deliveries int) int {
 	c.queue.mu.Lock()
 	defer c.queue.mu.Unlock()
 	return c.queue.consumers.spend(c, min(max(deliveries, 0), c.credit))
 }
 
-// Drain implements Revoker.
+// Drain implements Consumer.
 func (c *consumer) Drain() int {
 	c.queue.mu.Lock()
 	defer c.queue.mu.Unlock()

@@ -93,7 +93,7 @@ func (w *crashWalk) step() {
 		time.Sleep(time.Second)
 		synctest.Wait()
 	default:
-		_ = Stage(w, w.message())
+		_ = w.Stage(w.message())
 	}
 }
 
@@ -171,7 +171,7 @@ func TestCrashAndReplay(t *testing.T) {
 			for crash := range 12 {
 				for range w.random.IntN(120) {
 					w.step()
-					w.must(Sync(w))
+					w.must(w.Sync())
 				}
 				want := afterCrash(w.Memory)
 				compactions += w.resources().journal.Stats().Compactions

@@ -190,8 +190,8 @@ func (c *Cursor) offer(m *Message, match *topicMatch, body *sharedBody) error {
 	return t.offer(m, match, body, newMessage)
 }
 
-// PositionOf returns a delivery's position, or 0 for a retained message and outside a Cursor's subscription.
-func PositionOf(d *Delivery) uint64 { return d.position }
+// HistoryPosition returns a delivery's position, or 0 for a retained message and outside a Cursor's subscription.
+func (d *Delivery) HistoryPosition() uint64 { return d.position }
 
 // admit numbers a new delivery. c may be nil. The queue's lock is held, and that of the history unless the message is
 // retained.

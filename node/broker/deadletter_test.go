@@ -22,7 +22,7 @@ func TestDeadLetterNamesItsLastFailure(t *testing.T) {
 			if !reflect.DeepEqual(m.Headers, headers) || !reflect.DeepEqual(m.Types, types) {
 				t.Fatalf("%s has %v %v, want %v %v", queue, m.Headers, m.Types, headers, types)
 			}
-			f.must(Sync(f))
+			f.must(f.Sync())
 			restart()
 		}
 	}

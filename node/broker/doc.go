@@ -28,7 +28,7 @@
 //     backlog of a stored queue is paged out to disk (paging.go).
 //  5. The dispatcher chooses a consumer (dispatch.go), and unacked tracks the delivery until it is settled.
 //
-// Changes take effect in memory before they are stored. See [Sync] for what that requires of a front end.
+// Changes take effect in memory before they are stored. See [Broker.Sync] for what that requires of a front end.
 //
 // # Locks and goroutines
 //

@@ -10,37 +10,11 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// self lets memoryOf find the Memory inside a type that embeds it.
-func (b *Memory) self() *Memory { return b }
+// Journal returns the journal in which the node's protocols store their own state, or nil if b is not durable.
+func (b *Memory) Journal() *journal.Journal { return b.resources().journal }
 
-// memoryOf returns the Memory behind a broker, or nil.
-func memoryOf(b Broker) *Memory {
-	if x, ok := b.(interface{ self() *Memory }); ok {
-		return x.self()
-	}
-	return nil
-}
-
-// durable returns the Memory behind a durable broker, or nil.
-func durable(b Broker) *Memory {
-	if m := memoryOf(b); m != nil && m.resources().journal != nil {
-		return m
-	}
-	return nil
-}
-
-// JournalOf returns the journal in which the node's protocols store their own state, or nil if b is not durable.
-func JournalOf(b Broker) *journal.Journal {
-	if m := durable(b); m != nil {
-		return m.resources().journal
-	}
-	return nil
-}
-
-// Sync waits until a durable broker has stored all changes so far. Send, SendAll, Commit and Apply wait for that
-// themselves. All other operations take effect in memory first, so a protocol must call Sync before it passes on a
-// delivery or confirms anything. After an error, the protocol must close the client's connection.
-func Sync(b Broker) error { return inDoubt(JournalOf(b).Sync()) }
+// Sync implements Broker.
+func (b *Memory) Sync() error { return inDoubt(b.Journal().Sync()) }
 
 func inDoubt(err error) error {
 	if err != nil {
@@ -55,21 +29,13 @@ type storageError struct{ error }
 
 func (e storageError) Unwrap() []error { return []error{e.error, ErrDoubt} }
 
-// Stage is Broker.Send without the wait for the journal. The caller must call Sync before it confirms the message.
-func Stage(b Broker, m *Message) error {
-	if local := durable(b); local != nil && m.To.Host == "" {
-		ts := local.tables()
-		return local.disk.inRecord(ts, func() error { return ts.receive(m.To, m) })
+// Stage implements Broker.
+func (b *Memory) Stage(m *Message) error {
+	if b.Journal() == nil || m.To.Host != "" {
+		return b.Send(m.To, m)
 	}
-	return b.Send(m.To, m)
-}
-
-// StageChange is ApplyWait without the wait for the journal. The caller must call Sync before it confirms the change.
-func StageChange(b Broker, change Change) error {
-	if durable(b) != nil {
-		return change.apply(b)
-	}
-	return ApplyWait(b, change)
+	ts := b.tables()
+	return b.disk.inRecord(ts, func() error { return ts.receive(m.To, m) })
 }
 
 // stage commits a batch in memory and, on a durable broker, within one journal record. It does not wait for the disk.
@@ -183,16 +149,14 @@ type StoredSubscription struct {
 }
 
 // StoredSubscriptions returns the subscriptions that a durable broker has for a protocol.
-func StoredSubscriptions(b Broker, protocol string) map[ID]StoredSubscription {
+func (b *Memory) StoredSubscriptions(protocol string) map[ID]StoredSubscription {
 	found := map[ID]StoredSubscription{}
-	if m := durable(b); m != nil {
-		ts := m.tables()
-		ts.mu.RLock()
-		defer ts.mu.RUnlock()
-		for id, q := range ts.queues.subscriptions() {
-			if id.Protocol == protocol && q.entry != nil {
-				found[id] = StoredSubscription{q, q.bindings.filters()}
-			}
+	ts := b.tables()
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	for id, q := range ts.queues.subscriptions() {
+		if id.Protocol == protocol && q.entry != nil {
+			found[id] = StoredSubscription{q, q.bindings.filters()}
 		}
 	}
 	return found
@@ -206,13 +170,8 @@ func (d *Delivery) StoredID() uint64 {
 	return d.stored.entry.ID
 }
 
-// Reclaim redelivers to a consumer the waiting messages that it held before a restart, regardless of its credit. held
-// selects those messages by their StoredID. Reclaim may wait for the disk.
-func Reclaim(to Consumer, held func(storedID uint64) bool) {
-	c, ok := to.(*consumer)
-	if !ok {
-		return
-	}
+// Reclaim implements Consumer.
+func (c *consumer) Reclaim(held func(storedID uint64) bool) {
 	q := c.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -71,7 +71,7 @@ func TestDeadLetterKeepsEveryFieldAndItsOrigin(t *testing.T) {
 	}
 	f := restoreFixture(t, log, settings)
 	restart := func() {
-		f.must(Sync(f))
+		f.must(f.Sync())
 		log = log.Crash()
 		f = restoreFixture(t, log, settings)
 	}
@@ -169,9 +169,9 @@ func TestBacklogBeyondTheBudgetCanBeDeadLettered(t *testing.T) {
 	f := restoreFixture(t, log, settings)
 	for range 5000 {
 		f.must(f.ensure(queueAt("q")))
-		f.must(Stage(f, textTo(queueAt("q"), "job")))
+		f.must(f.Stage(textTo(queueAt("q"), "job")))
 	}
-	f.must(Sync(f))
+	f.must(f.Sync())
 	f = newFixture(t, settings)
 	f.Budget.SetLimit(1 << 20)
 	f.must(f.Restore(log.Crash().Open(t)))

@@ -100,7 +100,7 @@ func (f fixture) queue(name string) Queue {
 }
 
 func (f fixture) bindTo(q Queue, filter string) error {
-	return ApplyWait(f, Bind{q, Binding{Filter: filter, Pattern: strings.ContainsAny(filter, "*#"), QoS: 1}})
+	return q.TryBind(Binding{Filter: filter, Pattern: strings.ContainsAny(filter, "*#"), QoS: 1})
 }
 
 func (f fixture) subscribe(name string, filters ...string) Queue {

@@ -24,10 +24,8 @@ const (
 )
 
 // SetNotice sets the function that returns the notice for a missed event. The notice has the event's To and QoS.
-func SetNotice(b Broker, notice func(missed *Message) *Message) {
-	if m := memoryOf(b); m != nil {
-		m.resources().notice.Store(&notice)
-	}
+func (b *Memory) SetNotice(notice func(missed *Message) *Message) {
+	b.resources().notice.Store(&notice)
 }
 
 // isEvent reports whether a message is an event or a notice. Clients cannot send to the topics of events.

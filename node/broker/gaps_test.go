@@ -27,7 +27,7 @@ func (r *eventReader) bodies() string {
 func withEvents(t *testing.T, maxMessages int, test func(fixture)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, Settings{Messages: maxMessages, WhenFull: DropWhenFull})
-		SetNotice(f.Memory, func(missed *Message) *Message {
+		f.Memory.SetNotice(func(missed *Message) *Message {
 			return &Message{To: missed.To, Type: MissedEvents, QoS: 1, Body: append([]byte("missed-"), missed.Body...)}
 		})
 		f.must(f.ensure(eventTopic))

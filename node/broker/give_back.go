@@ -1,12 +1,10 @@
 package broker
 
-// GiveBack returns deliveries that no handler has had, all at once, so that other consumers get them in order. It
-// frees the groups of which the consumer then holds nothing. The consumer must be local, and have no credit.
-func GiveBack(from Consumer, deliveries []*Delivery) {
+// GiveBack implements Consumer.
+func (c *consumer) GiveBack(deliveries []*Delivery) {
 	if len(deliveries) == 0 {
 		return
 	}
-	c := from.(*consumer)
 	q := c.queue
 	q.resources.journal.Hold()
 	defer q.resources.journal.Release()

@@ -20,7 +20,7 @@ func TestAGroupStaysWithItsRunningJobAfterAnOutage(t *testing.T) {
 		worker.Suspend()
 		worker.Resume(mine)
 
-		GiveBack(worker, []*Delivery{prefetched})
+		worker.GiveBack([]*Delivery{prefetched})
 		other, _ := q.Consume(theirs, ConsumerOptions{})
 		other.Grant(1)
 		theirs.next(t, "")

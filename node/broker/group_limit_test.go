@@ -76,7 +76,7 @@ func (w *groupModel) drain(except string) {
 		}
 	}
 	for _, c := range w.clients {
-		Revoke(c.Consumer, 1<<30)
+		c.Consumer.Revoke(1 << 30)
 	}
 }
 
@@ -94,7 +94,7 @@ func (w *groupModel) step() {
 		w.clients = slices.DeleteFunc(w.clients, func(other *client) bool { return other == c })
 		w.attach()
 	case n == 33:
-		Revoke(c.Consumer, 1<<30)
+		c.Consumer.Revoke(1 << 30)
 		had := c.has
 		c.has = nil
 		for _, d := range had {
@@ -108,7 +108,7 @@ func (w *groupModel) step() {
 		w.browse()
 	case n == 37:
 		c.Grant(3)
-		Drain(c.Consumer)
+		c.Consumer.Drain()
 	}
 	synctest.Wait()
 	w.q.checkPages(w.t)
@@ -128,7 +128,7 @@ func (w *groupModel) browse() {
 		want += sent - w.done[key]
 	}
 	for _, c := range w.clients {
-		Revoke(c.Consumer, 1<<30)
+		c.Consumer.Revoke(1 << 30)
 		want -= len(c.has)
 	}
 	if shown, counted := len(w.q.Browse()), w.Stats().Waiting; shown != want || counted != want {

@@ -65,9 +65,6 @@ func matchQuickly(s address.Syntax, pattern, name string) bool {
 	return len(pattern) == len(name)
 }
 
-// EnforcesGuards reports whether b obeys Binding.Guard and ConsumerOptions.Guard.
-func EnforcesGuards(b Broker) bool { return memoryOf(b) != nil }
-
 // permits reports whether the binding may collect a topic that its filter matches.
 func (b *Binding) permits(topic *address.Destination, syntax address.Syntax) bool {
 	return b.Guard == nil || b.Guard.Scope().includes(topic, syntax)
@@ -99,14 +96,12 @@ func (c *consumer) forbids(d *Delivery) bool {
 	return s != nil && !s.includes(&d.Message.To, c.queue.resources.syntax)
 }
 
-// SetGuard replaces the guard of a binding, as when its subscriber logs in again.
-func SetGuard(subscription Queue, filter string, g Guard) {
-	if q, ok := subscription.(*queue); ok {
-		q.tables.mu.Lock()
-		defer q.tables.mu.Unlock()
-		if binding := q.bindings.find(filter); binding != nil {
-			binding.setGuard(g)
-		}
+// SetGuard implements Queue.
+func (q *queue) SetGuard(filter string, g Guard) {
+	q.tables.mu.Lock()
+	defer q.tables.mu.Unlock()
+	if binding := q.bindings.find(filter); binding != nil {
+		binding.setGuard(g)
 	}
 }
 
@@ -127,12 +122,11 @@ func (binding *activeBinding) setGuard(g Guard) {
 
 // StoreScopes makes a durable broker store the current scopes of its subscriptions. After a restart, a subscription
 // uses its stored scope until its subscriber reconnects. Call StoreScopes when permissions have changed.
-func StoreScopes(b Broker) {
-	m := durable(b)
-	if m == nil {
+func (b *Memory) StoreScopes() {
+	if b.Journal() == nil {
 		return
 	}
-	ts := m.tables()
+	ts := b.tables()
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	for _, q := range ts.queues.subscriptions() {

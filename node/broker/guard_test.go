@@ -30,8 +30,8 @@ func TestScopeSurvivesARestartAndIsCheckedOnDelivery(t *testing.T) {
 	g.allow("a")
 	f.must(q.Collect(Binding{Filter: "#", Pattern: true, QoS: 1, Guard: g}))
 	g.allow("a", "b")
-	StoreScopes(f.Memory)
-	f.must(Sync(f.Memory))
+	f.Memory.StoreScopes()
+	f.must(f.Memory.Sync())
 
 	f = restoreFixture(t, log.Crash(), Settings{})
 	for _, name := range []string{"a", "b", "c"} {

@@ -64,10 +64,9 @@ type Hold struct {
 	retainedVersion uint64 // of the retained messages at its first position
 }
 
-// HoldHistory returns a hold at the end of a filter's history, which it begins if necessary. b must be a Memory, or
-// embed one.
-func HoldHistory(b Broker, filter string, pattern bool, user string) (*Hold, error) {
-	ts := memoryOf(b).tables()
+// HoldHistory returns a hold at the end of a filter's history, which it begins if necessary.
+func (b *Memory) HoldHistory(filter string, pattern bool, user string) (*Hold, error) {
+	ts := b.tables()
 	hold := findHistory(ts, filter, pattern).newHold()
 	for hold == nil {
 		h, err := openHistory(ts, filter, pattern, user)

@@ -83,6 +83,6 @@ func (hold *Hold) Prepend(through uint64, newestFirst []*Message) {
 
 // ForwardDeadLetters makes the broker pass its dead letters to forward, which may block. An error that is ErrFull
 // leaves the message in its queue for a retry.
-func ForwardDeadLetters(b *Memory, forward func(*Message) error) {
+func (b *Memory) ForwardDeadLetters(forward func(*Message) error) {
 	b.resources().forwardLetter = forward
 }

@@ -11,7 +11,7 @@ func TestAMessageThatIsRetainedWhileASubscriptionStartsComesOnlyInItsTurn(t *tes
 		return &Message{To: m.To, Stored: true}
 	}
 	older := retain("state.a", "before")
-	hold, err := HoldHistory(f.Memory, "state.#", true, "")
+	hold, err := f.Memory.HoldHistory("state.#", true, "")
 	f.must(err)
 	defer hold.Release()
 	retain("state.b", "first")

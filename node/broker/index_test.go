@@ -92,7 +92,7 @@ func TestAbandonedTopicRefusesMandatoryMessages(t *testing.T) {
 	for filter, abandoned := range map[string]bool{"other": true, "#": true, "jobs": false, "jobs.#": false} {
 		f := newFixture(t, Settings{})
 		q, m := f.subscribe("s", filter), &Message{To: topicAt("jobs"), QoS: 1, Mandatory: true}
-		if err := f.post(m); (err != nil) != abandoned || Abandoned(f, m.To) != abandoned {
+		if err := f.post(m); (err != nil) != abandoned || f.Abandoned(m.To) != abandoned {
 			t.Errorf("with a subscription to %s: %v", filter, err)
 		}
 		q.Delete()

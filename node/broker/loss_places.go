@@ -59,23 +59,15 @@ func (p *lossPlaces) pass(number uint64) (revision uint64) {
 	return revision
 }
 
-// HasLossAhead reports whether ReachedRevision may be behind Losses.Revision. It takes no lock.
-func HasLossAhead(c Consumer) bool {
-	local, isLocal := c.(*consumer)
-	return isLocal && local.queue.losses.ahead.Load()
-}
+// HasLossAhead implements Consumer.
+func (c *consumer) HasLossAhead() bool { return c.queue.losses.ahead.Load() }
 
-// ReachedRevision is Losses.Revision for a subscription's only consumer. It leaves out each loss until the messages
-// that precede it are settled. The consumer must have Losses.
-func ReachedRevision(c Consumer) uint64 {
-	local, isLocal := c.(*consumer)
-	if !isLocal {
-		return LossesOf(c).Revision()
-	}
-	q := local.queue
+// ReachedRevision implements Consumer.
+func (c *consumer) ReachedRevision() uint64 {
+	q := c.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	oldest := numberOrEnd(local.held.oldest(q.backlog.oldest()))
+	oldest := numberOrEnd(c.held.oldest(q.backlog.oldest()))
 	return q.losses.reach(oldest)
 }
 
@@ -97,7 +89,7 @@ func (l *Losses) reach(oldest uint64) uint64 {
 
 // LossBefore returns the revision of a loss between the earlier deliveries and this one, or 0. It may be called only
 // in Receiver.Deliver, once.
-func LossBefore(d *Delivery) uint64 {
+func (d *Delivery) LossBefore() uint64 {
 	q, isLocal := d.Giver.(*queue)
 	if !isLocal || !q.losses.ahead.Load() {
 		return 0

@@ -29,15 +29,7 @@ type Losses struct {
 // toldProtocol is the protocol whose subscribers can be told of losses.
 const toldProtocol = "native"
 
-// LossesOf returns the losses of a consumer's queue, or nil if the consumer does not track them.
-func LossesOf(c Consumer) *Losses {
-	if tracking, ok := c.(interface{ Losses() *Losses }); ok {
-		return tracking.Losses()
-	}
-	return nil
-}
-
-// Losses serves LossesOf.
+// Losses implements Consumer.
 func (c *consumer) Losses() *Losses { return &c.queue.losses }
 
 // Revision returns a number that is drawn when the queue is created, and again whenever it loses a message. It is 0
@@ -85,13 +77,8 @@ func (l *Losses) Told(revision uint64) {
 	}
 }
 
-// FollowScope makes it a loss when a permission of a subscription with one binding returns. Call it when the subscriber
-// arrives, and whenever its permissions may have changed.
-func FollowScope(subscription Queue) {
-	q, ok := subscription.(*queue)
-	if !ok {
-		return
-	}
+// FollowScope implements Queue.
+func (q *queue) FollowScope() {
 	q.tables.mu.RLock()
 	defer q.tables.mu.RUnlock()
 	for _, binding := range q.bindings.all() {

@@ -38,14 +38,14 @@ func TestALossOutlastsRestartsUntilItIsConfirmed(t *testing.T) {
 	restart := func(scope *Scope, untold bool) *Losses {
 		t.Helper()
 		if f.Memory != nil {
-			f.must(Sync(f.Memory))
+			f.must(f.Memory.Sync())
 			log = log.CrashAt(log.Len())
 		}
 		f = restoreFixture(t, log, Settings{Messages: 1})
 		q, err := f.Subscription(ID{Protocol: toldProtocol, Name: "mine"}, Settings{Messages: 1})
 		f.must(err)
 		f.must(q.Collect(Binding{Filter: "news", QoS: 1, Guard: scope}))
-		FollowScope(q)
+		q.FollowScope()
 		losses := &q.(*queue).losses
 		if losses.Untold() != untold {
 			t.Fatalf("untold is %v", !untold)

@@ -46,6 +46,9 @@ func (b *Memory) resources() *resources { return b.tables().resources }
 // dead-letter queue. The Drops field counts these and all other kinds of drop.
 func (b *Memory) Dropped() uint64 { return b.resources().dropped.Load() }
 
+// Local implements Broker.
+func (b *Memory) Local() *Memory { return b }
+
 // Version implements Broker.
 func (b *Memory) Version() uint64 { return b.tables().addresses.version() }
 
@@ -120,11 +123,7 @@ func (b *Memory) Queue(d address.Destination) (Queue, error) {
 
 // CreateQueue creates the named queue a.Queue on an existing address. The messages that the queue collects from its
 // topic count against the storage quota of a.User, or of their senders if a.Lasting is set.
-func CreateQueue(b Broker, a Address) (err error) {
-	if m := memoryOf(b); m != nil {
-		_, err = m.tables().openQueue(a)
-	} else {
-		_, err = b.Queue(a.Destination)
-	}
+func (b *Memory) CreateQueue(a Address) error {
+	_, err := b.tables().openQueue(a)
 	return err
 }

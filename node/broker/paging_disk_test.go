@@ -56,7 +56,7 @@ func TestDamageStopsTheBrokerAndSkipsNothing(t *testing.T) {
 		f.sendRange(queueAt("q"), 0, 500, 1000)
 		damaged.Store(true)
 		got, c := f.take(f.queue("q"), 500, ConsumerOptions{})
-		Drain(c)
+		c.Drain()
 		for n := range len(got) {
 			f.isNumber(<-got, n)
 		}
@@ -79,7 +79,7 @@ func TestCompactionMovesABacklogRarelyAndUnnoticed(t *testing.T) {
 	browsing.Go(func() {
 		for q := f.queue("q"); !done.Load(); {
 			n := 0
-			err := BrowsePages(q, nil, 100, func(page []*Message) error {
+			err := q.BrowsePages(nil, 100, func(page []*Message) error {
 				for _, m := range page {
 					if n++; m.Header("n") != strconv.Itoa(n-1) {
 						return errors.New("out of order")
@@ -119,7 +119,7 @@ func TestConcurrentUseOfAPagedQueue(t *testing.T) {
 	all.Go(func() {
 		for n := count / 2; n < count; n++ {
 			m := numbered(queueAt("q"), n, 100)
-			if m.SetPriority(n % 3); Stage(f, m) != nil {
+			if m.SetPriority(n % 3); f.Stage(m) != nil {
 				t.Error("a send was refused")
 			}
 		}
@@ -127,7 +127,7 @@ func TestConcurrentUseOfAPagedQueue(t *testing.T) {
 	work := func(r *rand.Rand, selector string) (idle bool) {
 		got, c := f.take(q, 20, ConsumerOptions{Selector: selecting(t, selector)})
 		defer c.Close()
-		idle = Drain(c) == 20
+		idle = c.Drain() == 20
 		for range r.IntN(len(got) + 1) {
 			d := <-got
 			if n, _ := strconv.Atoi(d.Message.Header("n")); r.IntN(9) > 0 {
@@ -164,7 +164,7 @@ func TestQuotaRefusesUntilSomeIsConsumed(t *testing.T) {
 		const quota, size = 2 << 20, 4000
 		log := &journaltest.Log{}
 		f := smallFixture(t, log)
-		LimitDisk(f, quota)
+		f.LimitDisk(quota)
 		sent := 0
 		for f.post(numbered(queueAt("q"), sent, size)) == nil {
 			sent++
@@ -216,7 +216,7 @@ func TestGarbageBehindABacklogLeavesRoomUnderTheQuota(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			const quota, size, burst = 1 << 20, 4000, 10
 			f := smallFixture(t, &journaltest.Log{})
-			LimitDisk(f, quota)
+			f.LimitDisk(quota)
 			backlog := quota / size * percent / 100
 			f.sendRange(queueAt("q"), 0, backlog, size)
 			for range 2 * quota / size / burst {
@@ -239,7 +239,7 @@ func TestExpiredBacklogMakesRoomOnAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const quota, size = 1 << 20, 4000
 		f := smallFixture(t, &journaltest.Log{})
-		LimitDisk(f, quota)
+		f.LimitDisk(quota)
 		f.subscribe("absent", "t")
 		var err error
 		for err == nil {

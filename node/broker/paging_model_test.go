@@ -132,7 +132,7 @@ func (w *twin) use(c *client) {
 		w.clients = slices.DeleteFunc(w.clients, func(x *client) bool { return x == c })
 	case 1:
 		c.Grant(r.IntN(9))
-		w.see("unused credit", Drain(c.Consumer))
+		w.see("unused credit", c.Consumer.Drain())
 	case 2:
 		c.Suspend()
 		synctest.Wait()
@@ -208,7 +208,7 @@ func (w *twin) step() {
 // seeFigures also checks that the figures of a queue add up. A page knows its messages' ages in whole seconds.
 func (w *twin) seeFigures() {
 	for _, name := range twinQueues {
-		in, err := Inspect(w, QueueName{At: queueAt(name)})
+		in, err := w.Inspect(QueueName{At: queueAt(name)})
 		if err != nil {
 			continue
 		}
@@ -272,7 +272,7 @@ func runTwin(t *testing.T, seed uint64, log *journaltest.Log, window, restarts i
 					stubs = max(stubs, q.checkPages(t))
 				}
 			}
-			if w.must(Sync(w)); log != nil {
+			if w.must(w.Sync()); log != nil {
 				w.resources().journal.Close()
 				w.Unload()
 			}

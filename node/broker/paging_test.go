@@ -43,11 +43,11 @@ func (f fixture) sendRange(to address.Destination, first, end, size int, changes
 		for _, change := range changes {
 			change(m)
 		}
-		if f.must(Stage(f, m)); n%64 == 0 {
-			f.must(Sync(f))
+		if f.must(f.Stage(m)); n%64 == 0 {
+			f.must(f.Sync())
 		}
 	}
-	f.must(Sync(f))
+	f.must(f.Sync())
 	f.withinBudget()
 }
 
@@ -83,7 +83,7 @@ func (f fixture) drain(q Queue, first, end int) {
 		f.isNumber(<-got, n).Accept()
 		f.withinBudget()
 	}
-	f.must(Sync(f))
+	f.must(f.Sync())
 }
 
 func TestBacklogOfManyBudgetsSurvivesCrashesInOrder(t *testing.T) {
@@ -290,10 +290,10 @@ func TestReclaimFindsMessagesOnDisk(t *testing.T) {
 	for n := range 200 {
 		held[(<-got).StoredID()] = n%50 == 49
 	}
-	f.must(Sync(f))
+	f.must(f.Sync())
 	f = smallFixture(t, log.Crash())
 	w := employ(t, f.queue("q"), 0)
-	if Reclaim(w.Consumer, func(id uint64) bool { return held[id] }); len(w.has) != 4 {
+	if w.Consumer.Reclaim(func(id uint64) bool { return held[id] }); len(w.has) != 4 {
 		t.Fatalf("reclaimed %d messages", len(w.has))
 	}
 	for i, d := range w.has {
@@ -310,7 +310,7 @@ func TestAStepOfTheClockExpiresNoStoredMessage(t *testing.T) {
 		clock, step := wallclocktest.New()
 		step(365 * 24 * time.Hour)
 		f := fixture{&Memory{Budget: budget.New(smallBudget), Drops: drops.New(nil)}, t}
-		AdmissionOf(f.Memory).Clock = clock
+		f.Memory.Admission().Clock = clock
 		f.must(f.Restore(log.Crash().Open(t)))
 		q, err := f.Queue(to)
 		f.must(err)

@@ -40,7 +40,7 @@ func TestFullSubscriptionRefusesOrDrops(t *testing.T) {
 				if f.Budget.SetLimit(1 << 30); c.budget > 0 {
 					f.Budget.SetLimit(c.budget)
 				}
-				LimitStorage(f, func(string) int { return c.storage })
+				f.Admission().Quotas.SetLimit(func(string) int { return c.storage })
 				fast, _ := f.take(f.subscribe("fast", "t"), sends, ConsumerOptions{})
 				id := ID{Name: "slow"}
 				if c.private {
@@ -97,7 +97,7 @@ func TestStoredDefaultsAreNoLimits(t *testing.T) {
 	f := fixture{old, t}
 	f.must(old.Restore(log.Open(t)))
 	_, err := old.Subscription(ID{Name: "s"}, Settings{Messages: defaultMessages, Bytes: defaultBytes})
-	f.must(errors.Join(err, Sync(old)))
+	f.must(errors.Join(err, old.Sync()))
 	f.Memory = &Memory{}
 	f.must(f.Restore(log.Crash().Open(t)))
 	q, err := f.Subscription(ID{Name: "s"}, Settings{})

@@ -183,6 +183,9 @@ func (q *queue) clear() error {
 	return nil
 }
 
+// TryBind implements Queue.
+func (q *queue) TryBind(b Binding) error { return q.bind(b, false) }
+
 // Unbind implements Queue.
 func (q *queue) Unbind(filter string) bool {
 	q.tables.mu.Lock()

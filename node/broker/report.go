@@ -16,18 +16,9 @@ type Report struct {
 }
 
 // VisitAddresses reports each address and named queue that wanted accepts, in no particular order. It omits temporary
-// addresses. Another implementation than Memory reports no Figures, but its subscriptions too.
-func VisitAddresses(b Broker, wanted func(address.Destination) bool, visit func(Report)) {
-	m := memoryOf(b)
-	if m == nil {
-		for _, s := range b.States() {
-			if wanted(s.At) {
-				visit(Report{State: s})
-			}
-		}
-		return
-	}
-	ts := m.tables()
+// addresses.
+func (b *Memory) VisitAddresses(wanted func(address.Destination) bool, visit func(Report)) {
+	ts := b.tables()
 	now := time.Now()
 	for _, p := range ts.places() {
 		switch {
@@ -164,8 +155,8 @@ type QueueName struct {
 }
 
 // Inspect describes a queue. It fails with ErrNoAddress if there is none, and does not keep an unused one alive.
-func Inspect(b Broker, name QueueName) (Inspection, error) {
-	q := findQueue(b, name)
+func (b *Memory) Inspect(name QueueName) (Inspection, error) {
+	q := b.findQueue(name)
 	if q == nil {
 		return Inspection{}, ErrNoAddress
 	}
@@ -208,12 +199,8 @@ func (q *queue) deadLetterAddress() address.Destination {
 }
 
 // findQueue returns nil if there is no such queue. It takes the broker's read lock.
-func findQueue(b Broker, name QueueName) *queue {
-	m := memoryOf(b)
-	if m == nil {
-		return nil
-	}
-	ts := m.tables()
+func (b *Memory) findQueue(name QueueName) *queue {
+	ts := b.tables()
 	ts.mu.RLock()
 	defer ts.mu.RUnlock()
 	if name.Subscription != (ID{}) {
@@ -236,9 +223,9 @@ func (m *Message) FailedIn(name QueueName) bool {
 		f.queue.Queue == name.At.Queue
 }
 
-// ReadPage is Pager.Page for a queue that may not exist, which then has no messages. It creates nothing.
-func ReadPage(b Broker, name QueueName, at *Position, limit int) ([]*Message, error) {
-	q := findQueue(b, name)
+// ReadPage is Queue.Page for a queue that may not exist, which then has no messages. It creates nothing.
+func (b *Memory) ReadPage(name QueueName, at *Position, limit int) ([]*Message, error) {
+	q := b.findQueue(name)
 	if q == nil {
 		return nil, nil
 	}

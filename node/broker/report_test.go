@@ -16,7 +16,7 @@ func TestAReplacedValueDoesNotHideAnOlderMessage(t *testing.T) {
 		set := func(key string) { f.must(f.post(&Message{To: to, LastValue: key})) }
 		expect := func(want time.Duration) {
 			t.Helper()
-			in, err := Inspect(f.Memory, QueueName{At: to})
+			in, err := f.Memory.Inspect(QueueName{At: to})
 			f.must(err)
 			if got := in.Oldest.Round(time.Second); got != want {
 				t.Errorf("the oldest message is %v old, want %v", got, want)
@@ -55,7 +55,7 @@ func TestASubscriptionNamesTheQueueThatHasItsDeadLetters(t *testing.T) {
 	expect := func(want string) {
 		t.Helper()
 		for range 20 {
-			in, err := Inspect(f.Memory, QueueName{Subscription: id})
+			in, err := f.Memory.Inspect(QueueName{Subscription: id})
 			f.must(err)
 			if in.DeadLetter.Name != want {
 				t.Fatalf("dead letters are said to be in %s, want %s", in.DeadLetter.Name, want)

@@ -179,15 +179,10 @@ func (ix *retainedIndex) unexpired(res *resources, addr *addressState, now time.
 	return addr.retained
 }
 
-// AddAsOfNow returns a form of q.Add that skips the messages which are retained after this call, because a bound queue
-// gets those when they are published. For a queue that is not of a Memory, it returns q.Add.
-func AddAsOfNow(q Queue) func(*Message, Binding) {
-	own, ok := q.(*queue)
-	if !ok {
-		return q.Add
-	}
-	version := own.tables.retained.currentVersion()
-	return func(m *Message, binding Binding) { own.addAsOf(version, m, binding) }
+// AddAsOfNow implements Queue.
+func (q *queue) AddAsOfNow() func(*Message, Binding) {
+	version := q.tables.retained.currentVersion()
+	return func(m *Message, binding Binding) { q.addAsOf(version, m, binding) }
 }
 
 // Add implements Queue.

@@ -85,7 +85,7 @@ func TestBacklogIsExaminedOnce(t *testing.T) {
 	}
 	f.put("b")
 	w := f.worker(ConsumerOptions{Selector: selecting(t, "v <> 'x'")}, 5)
-	if unused := Drain(w.Consumer); unused != 3 {
+	if unused := w.Consumer.Drain(); unused != 3 {
 		t.Errorf("%d credit was left, want 3", unused)
 	}
 	for _, m := range backlog {
@@ -96,7 +96,7 @@ func TestBacklogIsExaminedOnce(t *testing.T) {
 	f.put("d", priority(9))
 	f.got(w, "")
 	w.Grant(5)
-	Drain(w.Consumer)
+	w.Consumer.Drain()
 	f.got(w, "d a c")
 }
 
@@ -162,7 +162,7 @@ func TestBrowserKeepsItsPosition(t *testing.T) {
 	f.got(f.worker(ConsumerOptions{Exclusive: true}, 2), "a b")
 	b.Grant(5)
 	f.put("d")
-	if unused := Drain(b.Consumer); unused != 2 {
+	if unused := b.Consumer.Drain(); unused != 2 {
 		t.Errorf("%d credit was left, want 2", unused)
 	}
 	f.got(b, "c low d")
@@ -176,7 +176,7 @@ func TestNamedSubscriptions(t *testing.T) {
 		s.ID, s.Binding = id, Binding{Filter: "t", QoS: 1, Selector: selecting(t, selector)}
 		w := &worker{}
 		var err error
-		w.Consumer, err = Subscribe(f, s, w, ConsumerOptions{})
+		w.Consumer, err = f.Subscribe(s, w, ConsumerOptions{})
 		if f.fails(err, want); err == nil {
 			w.Grant(1)
 		}
@@ -193,13 +193,13 @@ func TestNamedSubscriptions(t *testing.T) {
 	w := join(durable, "v = 'b'", nil)
 	f.got(w, "b")
 	join(durable, "v = 'b'", ErrExclusive)
-	f.fails(Unsubscribe(f, id), ErrExclusive)
+	f.fails(f.Unsubscribe(id), ErrExclusive)
 	w.Close()
 	w = join(durable, "", nil)
 	f.got(w, "")
 	w.Close()
-	f.must(Unsubscribe(f, id))
-	f.fails(Unsubscribe(f, id), ErrNoAddress)
+	f.must(f.Unsubscribe(id))
+	f.fails(f.Unsubscribe(id), ErrNoAddress)
 
 	members := []*worker{join(shared, "", nil), join(shared, "", nil)}
 	join(shared, "v = 'b'", ErrExclusive)
@@ -207,7 +207,7 @@ func TestNamedSubscriptions(t *testing.T) {
 	for i, w := range members {
 		f.got(w, fmt.Sprint(i))
 		w.Close()
-		if _, found := FindSubscription(f, id); found != (i == 0) {
+		if _, found := f.FindSubscription(id); found != (i == 0) {
 			t.Errorf("found is %v after %d of 2 consumers left", found, i+1)
 		}
 	}

@@ -21,7 +21,7 @@ type State struct {
 func (b *Memory) States() []State {
 	ts := b.tables()
 	all := []State{}
-	VisitAddresses(b, func(address.Destination) bool { return true }, func(r Report) { all = append(all, r.State) })
+	b.VisitAddresses(func(address.Destination) bool { return true }, func(r Report) { all = append(all, r.State) })
 	ts.mu.RLock()
 	for id, q := range ts.queues.subscriptions() {
 		for filter, binding := range q.bindings.all() {
@@ -94,7 +94,7 @@ func (b *Memory) Stats() Stats {
 
 // VisitBacklogs calls visit for each consumer for which bytes wait: those that it holds, or all of a subscription that it
 // has to itself. visit runs under the broker's locks.
-func VisitBacklogs(b *Memory, visit func(guard Guard, bytes int)) {
+func (b *Memory) VisitBacklogs(visit func(guard Guard, bytes int)) {
 	for _, q := range b.tables().allQueues() {
 		q.visitBacklogs(visit)
 	}

@@ -1,22 +1,5 @@
 package broker
 
-import (
-	"errors"
-	"fmt"
-)
-
-// Subscriber is a Broker with the named subscriptions of JMS. Its methods are atomic with respect to each other.
-type Subscriber interface {
-	// Subscribe adds a consumer to a subscription, which it creates if necessary. If the topic, selector or no-local
-	// option differs, Subscribe empties and replaces an unused subscription, and fails with ErrExclusive for one in
-	// use.
-	Subscribe(s SubscribeOptions, r Receiver, o ConsumerOptions) (Consumer, error)
-	// FindSubscription returns the binding of an existing subscription.
-	FindSubscription(id ID) (Binding, bool)
-	// Unsubscribe deletes a subscription. It fails with ErrNoAddress, or with ErrExclusive if a consumer is active.
-	Unsubscribe(id ID) error
-}
-
 // SubscribeOptions describe a subscription with one binding.
 type SubscribeOptions struct {
 	ID       ID // zero for a private subscription that is deleted when its consumer closes
@@ -26,33 +9,9 @@ type SubscribeOptions struct {
 	Volatile bool // the subscription is deleted when its last consumer closes
 }
 
-var errNoSubscriber = fmt.Errorf("broker: named subscriptions: %w", errors.ErrUnsupported)
-
-// Subscribe is Subscriber.Subscribe for any Broker.
-func Subscribe(b Broker, s SubscribeOptions, r Receiver, o ConsumerOptions) (Consumer, error) {
-	if subscriber, ok := b.(Subscriber); ok {
-		return subscriber.Subscribe(s, r, o)
-	}
-	return nil, errNoSubscriber
-}
-
-// FindSubscription is Subscriber.FindSubscription for any Broker.
-func FindSubscription(b Broker, id ID) (Binding, bool) {
-	if subscriber, ok := b.(Subscriber); ok {
-		return subscriber.FindSubscription(id)
-	}
-	return Binding{}, false
-}
-
-// Unsubscribe is Subscriber.Unsubscribe for any Broker.
-func Unsubscribe(b Broker, id ID) error {
-	if subscriber, ok := b.(Subscriber); ok {
-		return subscriber.Unsubscribe(id)
-	}
-	return errNoSubscriber
-}
-
-// Subscribe implements Subscriber.
+// Subscribe adds a consumer to a named subscription of JMS, which it creates if necessary. If the topic, selector or
+// no-local option differs, Subscribe empties and replaces an unused subscription, and fails with ErrExclusive for one
+// in use.
 func (b *Memory) Subscribe(s SubscribeOptions, r Receiver, o ConsumerOptions) (Consumer, error) {
 	ts := b.tables()
 	ts.mu.Lock()
@@ -85,7 +44,7 @@ func (b *Memory) Subscribe(s SubscribeOptions, r Receiver, o ConsumerOptions) (C
 	return nil, err
 }
 
-// FindSubscription implements Subscriber.
+// FindSubscription returns the binding of an existing subscription.
 func (b *Memory) FindSubscription(id ID) (Binding, bool) {
 	ts := b.tables()
 	ts.mu.RLock()
@@ -98,7 +57,7 @@ func (b *Memory) FindSubscription(id ID) (Binding, bool) {
 	return Binding{}, false
 }
 
-// Unsubscribe implements Subscriber.
+// Unsubscribe deletes a subscription. It fails with ErrNoAddress, or with ErrExclusive if a consumer is active.
 func (b *Memory) Unsubscribe(id ID) error {
 	ts := b.tables()
 	ts.mu.Lock()

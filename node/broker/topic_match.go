@@ -197,11 +197,3 @@ func (b *Memory) Abandoned(d address.Destination) bool {
 	defer match.free()
 	return !match.keeps()
 }
-
-// Abandoned is Memory.Abandoned for any Broker. It returns false if b has no such method.
-func Abandoned(b Broker, d address.Destination) bool {
-	x, ok := b.(interface {
-		Abandoned(address.Destination) bool
-	})
-	return ok && x.Abandoned(d)
-}

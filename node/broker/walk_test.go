@@ -191,7 +191,7 @@ func stroll(t *testing.T, seed uint64, parameters string) {
 		},
 		func(w *worker) { w.Grant(1 + r.IntN(4)) },
 		func(w *worker) { w.Suspend() },
-		func(w *worker) { Revoke(w.Consumer, r.IntN(3)) },
+		func(w *worker) { w.Consumer.Revoke(r.IntN(3)) },
 		func(w *worker) { w.Resume(w) },
 		func(w *worker) {
 			w.Close()

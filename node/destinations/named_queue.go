@@ -1,7 +1,6 @@
 package destinations
 
 import (
-	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -28,5 +27,5 @@ func (r *Resolver) meansQueueOfTopic(rules *rules, request *Request, d address.D
 		return false // the rules for bare names decide
 	}
 	topic := address.Destination{Routing: address.Multicast, Name: d.Name}
-	return has(address.Multicast, "") && !broker.Abandoned(r.broker, topic) && !has(address.Anycast, "")
+	return has(address.Multicast, "") && !r.broker.Local().Abandoned(topic) && !has(address.Anycast, "")
 }

@@ -27,7 +27,7 @@ func (r *Resolver) decide(u *User, a access) (only []string, ok bool) {
 		return nil, true
 	case a.to.Host != "": // the peer checks this node's key, which is enough for the sends of configured users
 		return nil, a.use == Send && !u.FromToken
-	case !a.pattern || a.shared || !broker.EnforcesGuards(r.broker):
+	case !a.pattern || a.shared:
 		return nil, false
 	}
 	for i := range u.Rights {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -85,8 +84,5 @@ func TestWildcardIsNarrowedOnlyWhereThatIsEnforced(t *testing.T) {
 	if res, _ := r.Resolve(all); r.Guard(fixedUser{}, Consume, res).Check() == nil {
 		t.Error("an anonymous client of a closed node may receive")
 	}
-	other, err := New("node-a.example", Config{}, struct{ broker.Broker }{b})
-	if got := outcome(other, all); err != nil || got != refused {
-		t.Errorf("with a broker that ignores guards: %s (%v)", got, err)
-	}
+
 }

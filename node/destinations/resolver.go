@@ -49,9 +49,7 @@ func (r *Resolver) Configure(domain string, c Config) error {
 			return err
 		}
 	}
-	if err := rules.limitStorage(r.broker); err != nil {
-		return err
-	}
+	rules.limitStorage(r.broker.Local())
 	r.rules.Store(rules)
 	r.broker.Configure(rules.settingsOf)
 	r.version.Add(1)
@@ -314,7 +312,7 @@ func (r *Resolver) choose(rules *rules, t *transport, name string, user *User) (
 	has := func(routing address.Routing) bool {
 		// A leftover auto-created topic does not count: it would drop messages that a new queue would keep.
 		d := address.Destination{Routing: routing, Name: name}
-		return user.knows(d, rules.syntax) && r.broker.Has(d) && !broker.Abandoned(r.broker, d)
+		return user.knows(d, rules.syntax) && r.broker.Has(d) && !r.broker.Local().Abandoned(d)
 	}
 	fallback := has(t.lookup)
 	other := has(t.lookup.Other())
@@ -385,7 +383,7 @@ func (r *Resolver) create(rules *rules, a broker.Address) error {
 		return err
 	}
 	a.Destination = d
-	return broker.CreateQueue(r.broker, a)
+	return r.broker.Local().CreateQueue(a)
 }
 
 // refusers lists the levels that forbid creating an address automatically: protocol, broker and permission.

@@ -38,8 +38,8 @@ func (c *Config) checkStorage() error {
 }
 
 // limitStorage gives the broker the disk quota and the users' storage quotas.
-func (rules *rules) limitStorage(b broker.Broker) error {
-	broker.LimitDisk(b, int64(rules.limits.Disk))
+func (rules *rules) limitStorage(b *broker.Memory) {
+	b.LimitDisk(int64(rules.limits.Disk))
 	fallback := rules.limits.PerUser.Storage
 	own := map[string]int{}
 	for name, u := range rules.users {
@@ -47,14 +47,10 @@ func (rules *rules) limitStorage(b broker.Broker) error {
 			own[name] = u.Storage
 		}
 	}
-	enforced := broker.LimitStorage(b, func(user string) int {
+	b.Admission().Quotas.SetLimit(func(user string) int {
 		if bytes, ok := own[user]; ok {
 			return bytes
 		}
 		return fallback
 	})
-	if !enforced && (fallback > 0 || len(own) > 0) {
-		return configError("CONFIG_LIMIT_INVALID", "storage", "this node's broker does not support storage quotas")
-	}
-	return nil
 }

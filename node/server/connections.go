@@ -28,10 +28,10 @@ func newDirectory(s *Server) *connections.Directory {
 				visit(id, bytes)
 			}
 			if q := s.owner.current.Load(); q != nil {
-				broker.VisitBacklogs(q.broker.Memory, byGuard)
+				q.broker.Memory.VisitBacklogs(byGuard)
 			}
 			if t := s.services.topics; t != nil {
-				broker.VisitBacklogs(t.broker, byGuard)
+				t.broker.VisitBacklogs(byGuard)
 			}
 		},
 	})

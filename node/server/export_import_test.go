@@ -77,8 +77,8 @@ func (n *testNode) storeRandomly(random *rand.Rand, steps int) {
 		case 3:
 			m.To = address.Destination{Routing: address.Anycast, Host: "peer.example", Name: "q"}
 			fields := journal.Encoder{}.Strings(m.ID).Destination(m.To)
-			broker.AdmissionOf(b).Accepted().Add(journal.Forward, broker.Encoded{Message: m}.AppendTo(fields))
-			broker.AdmissionOf(b).Accepted().Add(journal.RequestID, fmt.Appendf(nil, "%16d", step))
+			b.Local().Admission().Accepted().Add(journal.Forward, broker.Encoded{Message: m}.AppendTo(fields))
+			b.Local().Admission().Accepted().Add(journal.RequestID, fmt.Appendf(nil, "%16d", step))
 		case 4:
 			m.To = at(address.Anycast)
 			check(n.t, b.Send(m.To, m))
@@ -112,7 +112,7 @@ func contents(t *testing.T, where ...func(*Config)) string {
 
 func (n *testNode) contents() string {
 	b := n.broker()
-	lines := []string{n.PeerID(), fmt.Sprint("live bytes: ", broker.JournalOf(b).Stats().LiveBytes)}
+	lines := []string{n.PeerID(), fmt.Sprint("live bytes: ", b.Local().Journal().Stats().LiveBytes)}
 	describe := func(messages []*broker.Message) {
 		for _, m := range messages {
 			lines[len(lines)-1] += fmt.Sprintf(" %s:%.4x", m.ID, sha256.Sum256(broker.Encoded{Message: m}.AppendTo(nil)))

@@ -109,7 +109,7 @@ func TestPeerQueueKeepsOrderAndDrains(t *testing.T) {
 	p.forward(count, 2000)()
 	for _, browse := range []bool{true, false} {
 		c, got := p.consume(broker.ConsumerOptions{Browse: browse}, count+7)
-		if unused := broker.Drain(c); unused != 7 || len(got) != count {
+		if unused := c.Drain(); unused != 7 || len(got) != count {
 			t.Fatalf("browse %v: drained %d messages with %d credit left", browse, len(got), unused)
 		}
 		for i := range count {

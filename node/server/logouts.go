@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 
-	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
 	"github.com/hyroute/hyroute/node/internal/logouts"
 )
@@ -21,7 +20,7 @@ func (s *Server) followLogouts(ctx context.Context) {
 
 // openLogouts opens the queue owner's store of logouts. It must be called before MQTT restores its will messages.
 func (q *queues) openLogouts() (err error) {
-	if q.logouts, err = logouts.Open(q.services.logouts, broker.AdmissionOf(q.broker)); err == nil {
+	if q.logouts, err = logouts.Open(q.services.logouts, q.broker.Admission()); err == nil {
 		q.group.Go(func() { q.logouts.Run(q.ctx) })
 	}
 	return err

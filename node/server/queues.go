@@ -63,7 +63,7 @@ func newQueues(domain string, settings *settings, shared Services) (_ *queues, e
 	if memory.Syntax, err = settings.Syntax(); err != nil {
 		return nil, err
 	}
-	broker.AdmissionOf(memory).Clock = shared.clock
+	memory.Admission().Clock = shared.clock
 	q := &queues{services: shared, broker: &federation.Broker{Memory: memory}, protocols: map[string]func(net.Conn){}}
 	q.ctx, q.stop = context.WithCancel(context.Background())
 	q.services.Broker = q.broker

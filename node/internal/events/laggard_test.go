@@ -147,7 +147,7 @@ func stickGroup(b *broker.Memory) {
 	must(0, b.Create(broker.Address{Destination: jobs}))
 	for range 32 {
 		// Refusals are expected, at the quota and on a full disk.
-		_ = broker.Stage(b, &broker.Message{To: jobs, User: laggardUser, Group: "stuck", QoS: 1})
+		_ = b.Stage(&broker.Message{To: jobs, User: laggardUser, Group: "stuck", QoS: 1})
 	}
 	stuck := &laggard{queue: must(b.Queue(jobs))}
 	stuck.adopt(neverAcks)

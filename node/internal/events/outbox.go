@@ -38,7 +38,7 @@ func (o *outbox) commit(events []event, messages []*broker.Message, last int64) 
 	for _, m := range messages {
 		size += len(m.Body) // an upper bound for the size of the event's state entry
 	}
-	admission := broker.AdmissionOf(o.broker)
+	admission := o.broker.Local().Admission()
 	ticket, err := admission.Admit(journal.Request{Disk: size})
 	if err != nil {
 		return err

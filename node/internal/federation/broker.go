@@ -24,13 +24,13 @@ type Broker struct {
 // for a host that is no longer a peer stay stored.
 func (b *Broker) Connect(r *host.Runtime, peers map[string]destinations.Peer) {
 	runID := rand.Text()
-	j := broker.JournalOf(b)
-	recovered := recoverForwards(j, broker.AdmissionOf(b).Clock)
+	j := b.Journal()
+	recovered := recoverForwards(j, b.Admission().Clock)
 	for name, config := range peers {
 		p := &peer{runtime: r, domain: config.Domain, runID: runID, budget: b.Budget}
 		p.forwarder = newForwarder(p)
 		if j != nil {
-			p.outbox = &outbox{peer: p, journal: j, admission: broker.AdmissionOf(b), drops: b.Drops}
+			p.outbox = &outbox{peer: p, journal: j, admission: b.Admission(), drops: b.Drops}
 			p.outbox.resend(recovered[name])
 		}
 		b.peers.Store(name, p)
@@ -90,6 +90,14 @@ func (b *Broker) forward(to address.Destination, m *broker.Message, record func(
 	}
 }
 
+// Stage implements broker.Broker.
+func (b *Broker) Stage(m *broker.Message) error {
+	if m.To.Host == "" {
+		return b.Memory.Stage(m)
+	}
+	return b.Send(m.To, m)
+}
+
 // SendAll implements broker.Broker.
 func (b *Broker) SendAll(messages []*broker.Message) error {
 	if len(messages) == 1 {
@@ -98,7 +106,7 @@ func (b *Broker) SendAll(messages []*broker.Message) error {
 	return broker.CommitWait(b, broker.Batch{Sends: messages})
 }
 
-// Commit implements broker.Async. A single send to a peer is pipelined: it completes later, in order with the other
+// Commit implements broker.Broker. A single send to a peer is pipelined: it completes later, in order with the other
 // sends to that peer, and Commit blocks only while the backlog for that peer is full, or while messages from before a
 // restart still wait for the destination. For any larger batch, Commit waits until the peers have answered its sends.
 func (b *Broker) Commit(batch broker.Batch, done func(error)) {

@@ -1,6 +1,9 @@
 package federation
 
-import "github.com/hyroute/hyroute/node/broker"
+import (
+	"github.com/hyroute/hyroute/node/broker"
+	"github.com/hyroute/hyroute/node/internal/jobblame"
+)
 
 // A browser reads a peer's queue page by page, without consuming. After the last page, it asks for more whenever Grant
 // or Drain is called.
@@ -78,3 +81,9 @@ func (*browser) Settle(*broker.Delivery, broker.Outcome) {}
 
 // Close implements broker.Consumer.
 func (b *browser) Close() { b.end(nil) }
+
+// A browser holds no messages and loses none.
+
+func (b *browser) CloseWithBlame(func(*broker.Delivery) jobblame.Blame) { b.Close() }
+func (*browser) Losses() *broker.Losses                                 { return nil }
+func (*browser) ReachedRevision() uint64                                { return 0 }

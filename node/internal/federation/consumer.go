@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/node/broker"
+	"github.com/hyroute/hyroute/node/internal/jobblame"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -92,8 +93,14 @@ func (c *consumer) attach() error {
 	return err
 }
 
-// Losses serves broker.LossesOf.
+// Losses implements broker.Consumer.
 func (c *consumer) Losses() *broker.Losses { return &c.losses }
+
+// ReachedRevision implements broker.Consumer.
+func (c *consumer) ReachedRevision() uint64 { return c.losses.Revision() }
+
+// CloseWithBlame implements broker.Consumer. The peer decides which delivery has failed.
+func (c *consumer) CloseWithBlame(func(*broker.Delivery) jobblame.Blame) { c.Close() }
 
 // run sends credit and settlements to the peer in flow requests, one at a time, until the consumer ends. Changes that
 // occur while a request is in flight go into the next request.

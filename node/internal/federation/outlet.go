@@ -63,7 +63,7 @@ func (o *outlet) Grant(deliveries int) {
 	}
 }
 
-// Revoke implements broker.Revoker.
+// Revoke implements broker.Consumer.
 func (o *outlet) Revoke(deliveries int) int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -73,7 +73,7 @@ func (o *outlet) Revoke(deliveries int) int {
 	return taken
 }
 
-// Drain implements broker.Revoker. It also returns if the peer cannot be reached.
+// Drain implements broker.Consumer. It also returns if the peer cannot be reached.
 func (o *outlet) Drain() (unused int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -120,6 +120,13 @@ func (o *outlet) Resume(r broker.Receiver) {
 	o.credit = 0
 	o.wake()
 }
+
+// The peer keeps track of groups and of the places of losses, and what it has in flight cannot be taken back.
+
+func (o *outlet) Retire()                   { o.Suspend() }
+func (*outlet) GiveBack([]*broker.Delivery) {}
+func (*outlet) Reclaim(func(uint64) bool)   {}
+func (*outlet) HasLossAhead() bool          { return false }
 
 // end stops deliveries, and tells the receiver the cause if there is one.
 func (o *outlet) end(cause error) {

@@ -27,7 +27,7 @@ func (q *queue) Consume(r broker.Receiver, o broker.ConsumerOptions) (broker.Con
 	return startConsumer(q, r, o)
 }
 
-// Page implements broker.Pager.
+// Page implements broker.Queue.
 func (q *queue) Page(at *broker.Position, s *broker.Selector, limit int) (page []*broker.Message, err error) {
 	answer, err := q.peer.ask(&message.DestinationRequest{
 		Do: "browse", At: q.peer.name(q.at), Selector: s.String(), Position: at[:], Limit: limit, Pull: &message.Pull{},
@@ -44,6 +44,19 @@ func (q *queue) Page(at *broker.Position, s *broker.Selector, limit int) (page [
 	}
 	copy(at[:], answer.Position)
 	return page, nil
+}
+
+// BrowsePages implements broker.Queue.
+func (q *queue) BrowsePages(s *broker.Selector, limit int, visit func([]*broker.Message) error) error {
+	for at := new(broker.Position); ; {
+		page, err := q.Page(at, s, limit)
+		if err != nil || len(page) == 0 {
+			return err
+		}
+		if err := visit(page); err != nil {
+			return err
+		}
+	}
 }
 
 // message converts a message from the peer. The result has no user, because this node has not authenticated the sender.
@@ -66,9 +79,14 @@ func (q *queue) message(from string, p *message.Properties, body []byte) (*broke
 // Only the peer manages the queue, so the remaining methods of broker.Queue have no effect. To browse, use Page, which
 // can return an error.
 
-func (*queue) Collect(broker.Binding) error        { return errors.ErrUnsupported }
-func (*queue) Bind(broker.Binding)                 {}
-func (*queue) Unbind(string) bool                  { return false }
-func (*queue) Add(*broker.Message, broker.Binding) {}
-func (*queue) Browse() []*broker.Message           { return nil }
-func (*queue) Delete()                             {}
+func (*queue) Collect(broker.Binding) error                        { return errors.ErrUnsupported }
+func (*queue) Bind(broker.Binding)                                 {}
+func (*queue) TryBind(broker.Binding) error                        { return nil }
+func (*queue) SetGuard(string, broker.Guard)                       {}
+func (*queue) FollowScope()                                        {}
+func (*queue) SetAbsent(bool) bool                                 { return false }
+func (q *queue) AddAsOfNow() func(*broker.Message, broker.Binding) { return q.Add }
+func (*queue) Unbind(string) bool                                  { return false }
+func (*queue) Add(*broker.Message, broker.Binding)                 {}
+func (*queue) Browse() []*broker.Message                           { return nil }
+func (*queue) Delete()                                             {}

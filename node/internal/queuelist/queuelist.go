@@ -37,16 +37,9 @@ func (v Viewer) Visit(pattern string, visit func(Row)) error {
 		return err
 	}
 	wanted := func(at address.Destination) bool { return matches(at) && v.MayBrowse(at) }
-	admin, hasIDs := v.Broker.(broker.SubscriptionAdmin)
-	broker.VisitAddresses(v.Broker, wanted, func(r broker.Report) {
-		if !hasIDs || r.Subscription == "" {
-			visit(RowOf(r))
-		}
-	})
-	if hasIDs {
-		for _, s := range admin.Subscriptions() {
-			v.visitSubscription(s, wanted, visit)
-		}
+	v.Broker.Local().VisitAddresses(wanted, func(r broker.Report) { visit(RowOf(r)) })
+	for _, s := range v.Broker.Local().Subscriptions() {
+		v.visitSubscription(s, wanted, visit)
 	}
 	return nil
 }
@@ -58,11 +51,7 @@ func (v Viewer) MayBrowse(at address.Destination) bool {
 
 // FindSubscription returns the first row that the viewer may see of the subscription with a unique name.
 func (v Viewer) FindSubscription(uniqueName string) (id broker.ID, first Row, found bool) {
-	admin, hasIDs := v.Broker.(broker.SubscriptionAdmin)
-	if !hasIDs {
-		return id, first, false
-	}
-	for _, s := range admin.Subscriptions() {
+	for _, s := range v.Broker.Local().Subscriptions() {
 		if s.ID.UniqueName() != uniqueName {
 			continue
 		}

@@ -116,7 +116,7 @@ func (l *link) use(r *Request) (*replica, *broker.Hold, error) {
 	if l.ctx.Err() != nil {
 		return nil, nil, errLinkEnded
 	}
-	hold, err := broker.HoldHistory(l.mirror.broker, r.Filter, r.Pattern, r.User)
+	hold, err := l.mirror.broker.HoldHistory(r.Filter, r.Pattern, r.User)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -124,7 +124,7 @@ func (l *link) use(r *Request) (*replica, *broker.Hold, error) {
 	copied := l.byFilter[f]
 	if copied == nil {
 		copied = &replica{filter: f}
-		copied.hold, _ = broker.HoldHistory(l.mirror.broker, r.Filter, r.Pattern, r.User) // the history exists
+		copied.hold, _ = l.mirror.broker.HoldHistory(r.Filter, r.Pattern, r.User) // the history exists
 		l.byFilter[f] = copied
 	}
 	copied.users++

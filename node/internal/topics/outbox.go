@@ -121,7 +121,7 @@ func (o *outbox) run(gone <-chan struct{}, send func(batch []byte)) {
 				return
 			}
 		}
-		if broker.Sync(o.owner.Broker) != nil {
+		if o.owner.Broker.Sync() != nil {
 			return
 		}
 		o.sendAll(records, send)

@@ -135,7 +135,7 @@ func (o *outlet) ensureTopic(r *Request) (exists bool) {
 
 // follow counts a subscriber, and starts to copy the history for the first.
 func (o *outlet) follow(r *Request) (history uint64, err error) {
-	hold, err := broker.HoldHistory(o.owner.Broker, r.Filter, r.Pattern, r.User)
+	hold, err := o.owner.Broker.Local().HoldHistory(r.Filter, r.Pattern, r.User)
 	if err != nil {
 		return 0, err
 	}

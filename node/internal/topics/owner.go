@@ -36,7 +36,7 @@ type Owner struct {
 
 // Open implements Source. The caller has resolved the filter, and adds the retained messages.
 func (o *Owner) Open(r Request) (*Subscription, error) {
-	hold, err := broker.HoldHistory(o.Broker, r.Filter, r.Pattern, r.User)
+	hold, err := o.Broker.Local().HoldHistory(r.Filter, r.Pattern, r.User)
 	if err != nil {
 		return nil, err
 	}

@@ -34,8 +34,8 @@ type consumerLink struct {
 
 type drainState struct {
 	requested bool
-	running   bool // broker.Drain has not returned
-	stale     bool // a flow frame arrived while broker.Drain ran
+	running   bool // Consumer.Drain has not returned
+	stale     bool // a flow frame arrived while Consumer.Drain ran
 	exhausted bool // the queue had fewer messages than the link has credit
 }
 
@@ -159,7 +159,7 @@ func (l *consumerLink) adjustGrant() {
 		l.granted = want
 		l.connection.mailbox.flush() // messages that were already queued must not wait for coalescing
 	} else if want < l.granted {
-		l.granted -= broker.Revoke(l.consumer, l.granted-want)
+		l.granted -= l.consumer.Revoke(l.granted - want)
 	}
 }
 
@@ -216,7 +216,7 @@ func (l *consumerLink) continueDrain() {
 	l.drain.stale = false
 	before := l.count
 	go func() {
-		unused := broker.Drain(l.consumer) // may wait for a long scan or a peer node
+		unused := l.consumer.Drain() // may wait for a long scan or a peer node
 		l.connection.mailbox.post(func() {
 			l.granted -= unused
 			empty := unused > 0 || l.count == before && l.pending.len() == 0

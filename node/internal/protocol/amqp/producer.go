@@ -222,7 +222,7 @@ func (l *producerLink) put(s send) error {
 		if err := s.address(l.connection.addresses, again); err != nil {
 			return err
 		}
-		return broker.Stage(l.connection.server.Broker, s.message)
+		return l.connection.server.Broker.Stage(s.message)
 	})
 }
 
@@ -252,7 +252,7 @@ func (l *producerLink) forward(r receipt, s send) error {
 			done(refused)
 			return
 		}
-		c.peers.unlocked(func() { broker.Commit(c.server.Broker, batch, done) }) // waits while the backlog is full
+		c.peers.unlocked(func() { c.server.Broker.Commit(batch, done) }) // waits while the backlog is full
 	})
 	return nil
 }

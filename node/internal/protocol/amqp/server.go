@@ -32,7 +32,7 @@ type Server struct {
 // Serve serves one client until the connection ends, and closes it.
 func (s *Server) Serve(conn net.Conn) {
 	defer conn.Close()
-	if j := broker.JournalOf(s.Broker); j != nil {
+	if j := s.Broker.Local().Journal(); j != nil {
 		synced := newSyncedConn(conn, j, s.Budget)
 		defer synced.flush()
 		conn = synced
@@ -49,5 +49,5 @@ func (s *Server) transactionSize() int { return cmp.Or(s.Resolver.Limits().Trans
 // warnNotStored logs once that a client asked for persistence on a node without a journal. The request is not refused,
 // because JMS asks for persistence by default.
 func (s *Server) warnNotStored(request string) {
-	s.notStored.IfMissing(broker.JournalOf(s.Broker), s.Logger, request)
+	s.notStored.IfMissing(s.Broker.Local().Journal(), s.Logger, request)
 }

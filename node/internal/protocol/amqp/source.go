@@ -152,7 +152,7 @@ func (s *source) recover(a *codec.Attach) (codec.Source, error) {
 	s.durable = true
 	for _, shared := range []bool{false, true} {
 		s.subscription = s.identify(a.Name, shared, a.Desired.Has("global"))
-		b, _ := broker.FindSubscription(s.connection.server.Broker, s.subscription)
+		b, _ := s.connection.server.Broker.Local().FindSubscription(s.subscription)
 		if data, ok := decodeSubscriptionData(b.Data); ok && (data.shared || !shared) {
 			return durableTerminus(b, data), nil
 		}
@@ -202,7 +202,7 @@ func (s *source) consume(r broker.Receiver) (broker.Consumer, error) {
 	}
 	options.Selector = nil
 	options.NoLocal = false
-	return broker.Subscribe(server.Broker, broker.SubscribeOptions{
+	return server.Broker.Local().Subscribe(broker.SubscribeOptions{
 		ID: s.subscription, Settings: server.Resolver.Settings(s.from.Name), Binding: binding,
 		Shared: s.shared, Volatile: !s.durable,
 	}, r, options)
@@ -214,7 +214,7 @@ func (s *source) unsubscribe() error {
 	if !s.durable {
 		return nil
 	}
-	if err := broker.Unsubscribe(s.connection.server.Broker, s.subscription); s.recovered {
+	if err := s.connection.server.Broker.Local().Unsubscribe(s.subscription); s.recovered {
 		return err
 	}
 	return nil

@@ -81,7 +81,7 @@ func searchLetters(
 	bytes := 0
 	for searched := 0; searched < maxSearchedLetters && bytes < maxSearchedBytes; searched++ {
 		before := at
-		read, err := broker.ReadPage(b, broker.QueueName{At: in}, &at, 1)
+		read, err := b.Local().ReadPage(broker.QueueName{At: in}, &at, 1)
 		if err != nil || len(read) == 0 {
 			return page, err
 		}

@@ -113,7 +113,7 @@ func (s *Service) findQueue(c *call) (found foundQueue, refusal *response) {
 		return found, mayNotBrowse(c, at)
 	}
 	found.name = broker.QueueName{At: at}
-	found.inspection, err = broker.Inspect(viewer.Broker, found.name)
+	found.inspection, err = viewer.Broker.Local().Inspect(found.name)
 	if err != nil {
 		const format = "there is no queue %.200s; an empty queue that nobody uses is removed"
 		return found, failure(404, "not-found", "not-found", format, at)
@@ -129,7 +129,7 @@ func (s *Service) findSubscription(c *call) (found foundQueue, refusal *response
 	if visible {
 		found.name = broker.QueueName{Subscription: id}
 		found.row = row
-		inspection, err := broker.Inspect(viewer.Broker, found.name)
+		inspection, err := viewer.Broker.Local().Inspect(found.name)
 		found.inspection = inspection
 		visible = err == nil
 	}

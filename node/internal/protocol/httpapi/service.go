@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/auth"
-	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/connections"
 	"github.com/hyroute/hyroute/node/internal/logouts"
@@ -52,7 +51,7 @@ type Service struct {
 
 // New returns a Service that serves until ctx ends. The caller must then call Run.
 func New(ctx context.Context, o Options) (*Service, error) {
-	keys, err := newKeyTable(broker.AdmissionOf(o.Queues.Broker), o.Budget)
+	keys, err := newKeyTable(o.Queues.Broker.Local().Admission(), o.Budget)
 	listings := &paging.Cache{Budget: o.Budget}
 	return &Service{options: o, ctx: ctx, callers: newCallerTable(o), keys: keys, listings: listings}, err
 }

@@ -1,9 +1,5 @@
 package httpapi
 
-import (
-	"github.com/hyroute/hyroute/node/broker"
-)
-
 // A userUsage is what one user stores, by quota.
 type userUsage struct {
 	User            string `json:"user"`
@@ -48,7 +44,7 @@ func (s *Service) listUsage(c *call) *response {
 }
 
 func (s *Service) usageByUser() map[string]userUsage {
-	quotas := &broker.AdmissionOf(s.options.Queues.Broker).Quotas
+	quotas := &s.options.Queues.Broker.Local().Admission().Quotas
 	all := map[string]userUsage{}
 	for quota, bytes := range quotas.Totals() {
 		usage := all[quota.User]

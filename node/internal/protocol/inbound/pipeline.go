@@ -32,7 +32,7 @@ type pipelinedSend struct {
 func (p *Pipeline) Send(b broker.Broker, source *Reader, m *broker.Message, confirm func(result error) error) error {
 	s, err := p.add(confirm)
 	if err == nil {
-		broker.Commit(b, broker.Batch{Sends: []*broker.Message{m}}, func(result error) { p.complete(source, s, result) })
+		b.Commit(broker.Batch{Sends: []*broker.Message{m}}, func(result error) { p.complete(source, s, result) })
 	}
 	return err
 }

@@ -155,7 +155,7 @@ func (c *connection) removeForbiddenFilters() {
 		}
 	}
 	for filter, sub := range s.bindings {
-		broker.SetGuard(s.queue, filter, sub.guard)
+		s.queue.SetGuard(filter, sub.guard)
 	}
 	if removed := before - len(s.filters); removed > 0 && c.server.Logger != nil {
 		c.server.Logger.Warn("removed MQTT subscriptions that the new login does not permit",

@@ -14,7 +14,6 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 
 	"github.com/hyroute/hyroute/node/auth"
-	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/protocol/inbound"
 	"github.com/hyroute/hyroute/node/internal/writer"
@@ -69,7 +68,7 @@ func newConnection(s *Server, conn net.Conn) *connection {
 	}
 	c.writer = writer.New(conn, writeTimeout, maxQueuedOutput, c.encode, c.written)
 	c.writer.OnError(c.source.WriteFailed)
-	if broker.JournalOf(s.Broker) != nil {
+	if s.Broker.Local().Journal() != nil {
 		c.writer.Gate(c.awaitStored)
 	}
 	return c
@@ -217,7 +216,7 @@ type outgoing struct {
 // awaitStored holds packets back until the changes behind them are on disk.
 func (c *connection) awaitStored(items []outgoing) error {
 	if slices.ContainsFunc(items, outgoing.needsSync) {
-		return broker.Sync(c.server.Broker)
+		return c.server.Broker.Sync()
 	}
 	return nil
 }

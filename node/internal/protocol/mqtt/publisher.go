@@ -72,13 +72,13 @@ func (p *publisher) stageAtPeer(m *broker.Message) (err error) {
 func (p *publisher) stage(m *broker.Message) error {
 	b := p.server.Broker
 	if p.record == nil {
-		return broker.Stage(b, m)
+		return b.Stage(m)
 	}
 	result := make(chan error, 1)
 	batch := broker.Batch{Sends: []*broker.Message{m}, Staged: true, Record: func() { p.recorded = p.record() }}
-	broker.Commit(b, batch, func(err error) {
+	b.Commit(batch, func(err error) {
 		if err != nil && !errors.Is(err, journal.ErrStopped) { // a peer node can refuse a stored message
-			broker.JournalOf(b).Delete(p.recorded)
+			b.Local().Journal().Delete(p.recorded)
 		}
 		result <- err
 	})

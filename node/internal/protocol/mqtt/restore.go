@@ -20,7 +20,7 @@ import (
 // connected count as having disconnected at the time of the call. Unreadable data makes the broker's journal fail with
 // the cause.
 func (s *Server) Restore() {
-	j := broker.JournalOf(s.Broker)
+	j := s.Broker.Local().Journal()
 	if j == nil {
 		return
 	}
@@ -28,8 +28,8 @@ func (s *Server) Restore() {
 	s.shares = map[broker.ID]*share{}
 	r := restorer{
 		server: s, journal: j, sessions: map[uint64]*restoredSession{}, wills: map[sessionKey]*will{},
-		queues: broker.StoredSubscriptions(s.Broker, destinations.MQTT),
-		shares: broker.StoredSubscriptions(s.Broker, shareProtocol),
+		queues: s.Broker.Local().StoredSubscriptions(destinations.MQTT),
+		shares: s.Broker.Local().StoredSubscriptions(shareProtocol),
 	}
 	if err := r.read(); err != nil {
 		j.Fail(fmt.Errorf("restore MQTT sessions: %w", err))
@@ -190,7 +190,7 @@ func (s *restoredSession) reclaim() {
 	if len(s.sent) == 0 {
 		return
 	}
-	broker.Reclaim(s.main.consumer, func(id uint64) bool { return s.sent[id] != nil })
+	s.main.consumer.Reclaim(func(id uint64) bool { return s.sent[id] != nil })
 	for _, parked := range s.parked {
 		f := s.sent[parked.delivery.StoredID()]
 		f.delivery = parked.delivery
@@ -242,7 +242,7 @@ func (r *restorer) resume() {
 	}
 	for _, s := range r.sessions {
 		var delayed *will
-		away := broker.AdmissionOf(r.server.Broker).Clock.Since(s.disconnected)
+		away := r.server.Broker.Local().Admission().Clock.Since(s.disconnected)
 		if w := r.wills[s.name]; min(w.delay(), time.Duration(s.expiry)*time.Second) > away {
 			delayed = w
 			delete(r.wills, s.name)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/mochi-mqtt/server/v2/packets"
 
-	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/internal/storage/journal/journaltest"
 	"github.com/hyroute/hyroute/node/internal/tests/protocoltest"
 	"github.com/hyroute/hyroute/node/internal/wallclock"
@@ -38,14 +37,14 @@ func (n *durableNode) start(log *journaltest.Log) {
 	n.t.Cleanup(synctest.Wait) // for the sessions to be unloaded
 	n.Restore(log)
 	n.server = &Server{Broker: n.Broker, Resolver: n.Resolver, Auth: n.Auth, Budget: n.Budget, Drops: n.Drops}
-	if n.server.Restore(); broker.Sync(n.Broker) != nil {
-		n.t.Fatal(broker.Sync(n.Broker))
+	if n.server.Restore(); n.Broker.Sync() != nil {
+		n.t.Fatal(n.Broker.Sync())
 	}
 }
 
 func (n *durableNode) crash() {
 	synctest.Wait()
-	broker.JournalOf(n.Broker).Close()
+	n.Broker.Journal().Close()
 	n.start(n.log.Crash())
 }
 
@@ -222,7 +221,7 @@ func TestAStepOfTheClockEndsNoStoredSession(t *testing.T) {
 		n.join("returns", false).conn.Close()
 		n.join("stays away", false).conn.Close()
 		time.Sleep(30 * time.Second)
-		broker.JournalOf(n.Broker).Close()
+		n.Broker.Journal().Close()
 		clock, step := wallclocktest.New()
 		step(365 * 24 * time.Hour)
 		n.clock = clock

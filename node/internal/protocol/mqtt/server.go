@@ -173,7 +173,7 @@ func (s *Server) join(id broker.ID, b broker.Binding) (broker.Queue, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := broker.StageChange(s.Broker, broker.Bind{Queue: queue, Binding: b}); err != nil {
+		if err := queue.TryBind(b); err != nil {
 			queue.Delete()
 			return nil, err
 		}

@@ -61,7 +61,7 @@ func newSession(server *Server, name sessionKey, expiry uint32, entry *journal.E
 		filters: map[string]*subscription{}, bindings: map[string]*subscription{},
 	}
 	if expiry > 0 || entry != nil {
-		admission := broker.AdmissionOf(server.Broker)
+		admission := server.Broker.Local().Admission()
 		s.record = sessionRecord{journal: admission.Journal(), admission: admission, entry: entry}
 	}
 	if entry == nil {
@@ -185,7 +185,7 @@ func (s *session) suspend(c *connection) {
 // after its delay or when the session ends, whichever comes first.
 func (s *session) keepOffline(w *will, disconnected time.Time) {
 	s.record.session(s.name, s.expiry, disconnected)
-	away := max(broker.AdmissionOf(s.server.Broker).Clock.Since(disconnected), 0)
+	away := max(s.server.Broker.Local().Admission().Clock.Since(disconnected), 0)
 	expiry := time.Duration(s.expiry)*time.Second - away
 	delay := w.delay() - away
 	s.mu.Lock()

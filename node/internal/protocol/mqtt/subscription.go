@@ -123,7 +123,7 @@ func (sub *subscription) bound() bool { return sub.binding.Data != nil }
 // bind adds the filter to the session's queue.
 func (sub *subscription) bind() error {
 	s := sub.session
-	if err := broker.StageChange(s.server.Broker, broker.Bind{Queue: s.queue, Binding: sub.binding}); err != nil {
+	if err := s.queue.TryBind(sub.binding); err != nil {
 		return err
 	}
 	sub.link()
@@ -256,7 +256,7 @@ func (c *connection) addSubscription(f packets.Subscription, selector *broker.Se
 			cmp.Or(before, sub).size = sub.size
 		}
 	}
-	ticket := broker.AdmissionOf(s.server.Broker).Accepted() // a reconnecting client must be able to resubscribe
+	ticket := s.server.Broker.Local().Admission().Accepted() // a reconnecting client must be able to resubscribe
 	if err == nil && (before == nil || selector.Size() > before.selector.Size()) {
 		ticket, err = s.record.admit(s.name, len(f.Filter)+len(r.Name)+len(selector.String()))
 	}
@@ -286,7 +286,7 @@ func (c *connection) addSubscription(f packets.Subscription, selector *broker.Se
 	case f.RetainHandling == 2, f.RetainHandling == 1 && before != nil:
 		return nil, nil
 	}
-	add := broker.AddAsOfNow(s.queue)
+	add := s.queue.AddAsOfNow()
 	return func() { sub.addRetained(add) }, nil
 }
 

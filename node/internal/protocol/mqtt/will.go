@@ -40,7 +40,7 @@ func newWill(s *Server, login *auth.Login, name sessionKey, p *packets.Packet) (
 	if err := s.Budget.Reserve(budget.Buffers, w.size, 0); err != nil {
 		return nil, err
 	}
-	admission := broker.AdmissionOf(s.Broker)
+	admission := s.Broker.Local().Admission()
 	request := journal.Request{QuotaKey: w.quotaKey(), Quota: w.quotaSize(), Reserve: w.quotaSize() == 0}
 	stored := &storedWill{name, storedLogin{user: login.User(), expires: login.Expires()}, w.packet}
 	if admission.Journal() != nil {
@@ -76,7 +76,7 @@ func (w *will) quotaSize() int {
 // release returns the will's memory to the budget and its size to the storage quota.
 func (w *will) release() {
 	w.server.Budget.Release(budget.Buffers, w.size)
-	broker.AdmissionOf(w.server.Broker).Quotas.Charge(w.quotaKey(), -w.quotaSize(), nil)
+	w.server.Broker.Local().Admission().Quotas.Charge(w.quotaKey(), -w.quotaSize(), nil)
 }
 
 func (w *will) delay() time.Duration {
@@ -91,7 +91,7 @@ func (w *will) publish() {
 	if w == nil {
 		return
 	}
-	j := broker.JournalOf(w.server.Broker)
+	j := w.server.Broker.Local().Journal()
 	w.release()
 	if j.Err() != nil {
 		return // the will stays stored, and the next node to open the journal publishes it
@@ -126,7 +126,7 @@ func (w *will) refused() { w.server.drop(drops.Refused, w.packet.TopicName) }
 
 func (w *will) discard() {
 	if w != nil {
-		broker.JournalOf(w.server.Broker).Delete(w.entry)
+		w.server.Broker.Local().Journal().Delete(w.entry)
 		w.release()
 	}
 }

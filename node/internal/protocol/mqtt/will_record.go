@@ -6,7 +6,6 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 
 	"github.com/hyroute/hyroute/node/auth"
-	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
@@ -105,7 +104,7 @@ func decodeWill(s *Server, e *journal.Entry, d *journal.Decoder) *will {
 	w.login = login
 	w.size = decodedSize(p)
 	s.Budget.Charge(budget.Buffers, w.size)
-	broker.AdmissionOf(s.Broker).Quotas.Charge(w.quotaKey(), w.quotaSize(), nil)
+	s.Broker.Local().Admission().Quotas.Charge(w.quotaKey(), w.quotaSize(), nil)
 	return w
 }
 

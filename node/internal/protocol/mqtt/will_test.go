@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/mochi-mqtt/server/v2/packets"
-
-	"github.com/hyroute/hyroute/node/broker"
 )
 
 // connectWithWill returns the code of the CONNACK for a clean session.
@@ -54,14 +52,14 @@ func TestFullDiskAdmitsOnlyWhatConsumersNeed(t *testing.T) {
 
 func TestLargeWillsCountAgainstTheQuota(t *testing.T) {
 	withDurableNode(t, func(t *testing.T, n *durableNode) {
-		broker.LimitStorage(n.Broker, func(string) int { return 15_000 })
+		n.Broker.Admission().Quotas.SetLimit(func(string) int { return 15_000 })
 		first := n.expectConnack("first", 10_000, packets.CodeSuccess)
 		n.expectConnack("second", 10_000, packets.ErrQuotaExceeded)
 		first.conn.Close()
 		synctest.Wait()
 		n.expectConnack("second", 14_900, packets.CodeSuccess)
 		n.expectConnack("small", 500, packets.CodeSuccess)
-		if n.crash(); len(broker.AdmissionOf(n.Broker).Quotas.Totals()) > 0 {
+		if n.crash(); len(n.Broker.Admission().Quotas.Totals()) > 0 {
 			t.Error("the published wills still count")
 		}
 	})

@@ -19,15 +19,6 @@ const (
 	maxPeekedSize = 2 << 20
 )
 
-// finishIf serves an operation that needs an optional broker interface, or refuses it if the broker lacks that.
-func (r *request) finishIf(supported bool, serve func() (message.DestinationAnswer, error)) {
-	if supported {
-		r.finish(serve())
-	} else {
-		r.refuse(fmt.Errorf("this node's broker does not support %s", r.Do))
-	}
-}
-
 // administer serves peek, purge and requeue.
 func (r *request) administer() (answer message.DestinationAnswer, err error) {
 	if r.Limit < 0 {
@@ -48,11 +39,11 @@ func (r *request) administer() (answer message.DestinationAnswer, err error) {
 	switch r.Do {
 	case "peek":
 		var messages []*broker.Message
-		messages, answer.Count, err = r.service.admin.Peek(queue, min(cmp.Or(r.Limit, maxPeeked), maxPeeked))
+		messages, answer.Count, err = r.service.Broker.Local().Peek(queue, min(cmp.Or(r.Limit, maxPeeked), maxPeeked))
 		answer.Messages = preview(messages)
 		return answer, err
 	case "purge":
-		answer.Count, err = r.service.admin.Purge(queue, r.Limit)
+		answer.Count, err = r.service.Broker.Local().Purge(queue, r.Limit)
 	default:
 		answer.Count, err = r.requeue(queue)
 	}
@@ -79,7 +70,7 @@ func (r *request) requeue(queue address.Destination) (moved int, err error) {
 			return 0, err
 		}
 	}
-	return r.service.admin.Requeue(queue, o)
+	return r.service.Broker.Local().Requeue(queue, o)
 }
 
 // localQueue reads the name of one queue of this node and checks the permission. It creates nothing.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"fmt"
 
 	"github.com/hyroute/hyroute/node/broker"
@@ -38,13 +37,9 @@ func (r *request) page(from address.Destination) (answer message.DestinationAnsw
 	if err != nil {
 		return answer, err
 	}
-	pager, ok := queue.(broker.Pager)
-	if !ok {
-		return answer, errors.New("this node's broker does not support browse")
-	}
 	var at broker.Position
 	copy(at[:], r.Position)
-	page, err := pager.Page(&at, selector, min(cmp.Or(max(r.Limit, 0), maxPage), maxPage))
+	page, err := queue.Page(&at, selector, min(cmp.Or(max(r.Limit, 0), maxPage), maxPage))
 	answer.At = from.String()
 	answer.Position = at[:]
 	for _, m := range page {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/auth"
-	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/lag"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -258,7 +257,7 @@ func (s *Service) markPresent(c *client) {
 // Review checks all clients again after users or their permissions have changed. It removes the clients whose login is
 // no longer valid, and closes the consumers that are no longer permitted.
 func (s *Service) Review() {
-	defer broker.StoreScopes(s.Broker) // for all protocols: the node calls Review after every such change
+	defer s.Broker.Local().StoreScopes() // for all protocols: the node calls Review after every such change
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for url, c := range s.clients {

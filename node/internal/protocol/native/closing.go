@@ -53,7 +53,7 @@ func setOf(numbers []uint64) map[uint64]bool {
 // is still processing. It reports whether any of those is still pending.
 func (s *sessionSender) keep(running map[uint64]bool) bool {
 	s.cons.closing.Store(true)
-	broker.Retire(s.cons.source)
+	s.cons.source.Retire()
 	var rest []*broker.Delivery
 	s.mu.Lock()
 	s.unsent = nil
@@ -72,7 +72,7 @@ func (s *sessionSender) keep(running map[uint64]bool) bool {
 	for _, d := range rest {
 		d.Return(false)
 	}
-	broker.Retire(s.cons.source)
+	s.cons.source.Retire()
 	return left > 0
 }
 
@@ -84,7 +84,7 @@ func (s *sessionSender) finishClosing() {
 	if left == 0 {
 		s.cons.client.drop(s.cons)
 	} else {
-		broker.Retire(s.cons.source)
+		s.cons.source.Retire()
 	}
 }
 
@@ -117,7 +117,7 @@ func (cons *consumer) judgeJobs() map[*broker.Delivery]jobblame.Blame {
 	if cons.interrupted == nil {
 		for _, j := range jobs {
 			key := newClaimKey(cons.client.runtime, cons.client.login.User(), j.number)
-			cons.service.lostJobs.add(key, broker.ClaimOf(j.Delivery))
+			cons.service.lostJobs.add(key, j.Delivery.Claim())
 		}
 		return cons.blameForLoss(jobs)
 	}

@@ -152,7 +152,7 @@ func (r *request) startConsumer(
 		cons.losses.noteRecreated()
 	}
 	if cons.observes {
-		broker.SetAbsent(cons.queue, true)
+		cons.queue.SetAbsent(true)
 	}
 	if r.Pull != nil {
 		cons.session.pull.silence = r.service.afterSilence(r.runtime, pullTimeout, func() { cons.Ended(nil) })
@@ -264,7 +264,7 @@ func (cons *consumer) open(from destinations.Resolution, durable string, binding
 	cons.durable = durable != ""
 	if cons.durable {
 		id = broker.ID{Protocol: destinations.Native, Owner: cons.client.runtime.ID(), Name: durable}
-		s.notStored.IfMissing(broker.JournalOf(s.Broker), s.Logger, "a client has a durable subscription")
+		s.notStored.IfMissing(s.Broker.Local().Journal(), s.Logger, "a client has a durable subscription")
 	}
 	if cons.queue, err = s.Broker.Subscription(id, s.Resolver.Settings(from.Name)); err != nil {
 		return err

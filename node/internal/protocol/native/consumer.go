@@ -102,10 +102,10 @@ func (cons *consumer) end() {
 		cons.source.Close()
 		return
 	}
-	broker.Retire(cons.source) // after Suspend, later messages of a group could overtake those that are held
+	cons.source.Retire() // after Suspend, later messages of a group could overtake those that are held
 	blames := cons.judgeJobs()
 	cons.session.stop()
-	broker.CloseWithBlame(cons.source, func(d *broker.Delivery) jobblame.Blame { return blames[d] })
+	cons.source.CloseWithBlame(func(d *broker.Delivery) jobblame.Blame { return blames[d] })
 }
 
 // Ended implements broker.EndReceiver. The client learns the cause when it renews the consumer.
@@ -124,7 +124,7 @@ func (cons *consumer) lost() {
 
 // acknowledge serves accept and return.
 func (cons *consumer) acknowledge(r *message.DestinationRequest) {
-	losses := broker.LossesOf(cons.source)
+	losses := cons.source.Losses()
 	switch {
 	case r.Progress != nil && cons.feed != nil:
 		cons.feed.progress(r.Progress)
@@ -166,7 +166,7 @@ func fail(d *broker.Delivery, how broker.Outcome, reason string, followers []*br
 // followScope lets a subscription notice that a permission has returned.
 func (cons *consumer) followScope() {
 	if !cons.shared {
-		broker.FollowScope(cons.queue)
+		cons.queue.FollowScope()
 	}
 	cons.reading.follow()
 }

@@ -35,7 +35,7 @@ func TestSendsAreStoredOnceAndInOrderAcrossACrash(t *testing.T) {
 		log.Pause()
 		lost := sendAfter(s, "a-2", "a-1")
 		expect(t, p.taken(), "c a-1")
-		broker.JournalOf(s.Broker).Close()
+		s.Broker.Local().Journal().Close()
 		if len(p.taken())+len(lost) > 0 {
 			t.Fatal("a message that was never stored was answered or delivered")
 		}
@@ -63,14 +63,14 @@ func TestAPublishThatStoresNothingWritesNothingAndItsRepeatIsMarked(t *testing.T
 			}
 		}
 		writes := func(at, id string, try int) uint64 {
-			before := broker.JournalOf(s.Broker).Writes()
+			before := s.Broker.Local().Journal().Writes()
 			request := fmt.Appendf(nil, `{"do":"send","at":%q,"id":%q,"try":%d}`+"\n%[2]s", at, id, try)
 			answered := make(chan uint64, 1)
 			s.Handle(from, request, func(code uint64, _ message.DestinationAnswer) { answered <- code })
 			if code := <-answered; code != 200 {
 				t.Fatalf("%s got %d", id, code)
 			}
-			return broker.JournalOf(s.Broker).Writes() - before
+			return s.Broker.Local().Journal().Writes() - before
 		}
 		subscribe()
 		if n := writes("topic:///t", "new", 1); n != 0 {

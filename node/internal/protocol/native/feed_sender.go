@@ -202,7 +202,7 @@ func (s *feedSender) takeReturned(n uint64) (earlier, returned []*broker.Deliver
 
 // revokeCredit stops deliveries until the next grant. settling is held.
 func (s *feedSender) revokeCredit() {
-	revoked := broker.Revoke(s.source, math.MaxInt)
+	revoked := s.source.Revoke(math.MaxInt)
 	s.all.locked(func() { s.credit -= revoked })
 }
 

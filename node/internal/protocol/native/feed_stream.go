@@ -3,7 +3,6 @@ package native
 import (
 	"slices"
 
-	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/internal/feed"
 	"github.com/hyroute/hyroute/node/internal/services"
 )
@@ -82,7 +81,7 @@ func (x *feedStream) Fill(p *feed.Packet, limit feed.Limit) bool {
 	var last uint64
 	for range count {
 		d := s.pending.next()
-		x.WriteAt(p, d.item, d.number, d.follows, broker.PositionOf(d.Delivery))
+		x.WriteAt(p, d.item, d.number, d.follows, d.Delivery.HistoryPosition())
 		last = d.number
 	}
 	p.Content = last

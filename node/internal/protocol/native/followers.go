@@ -28,7 +28,7 @@ func (s *sessionSender) takeFollowers(failed uint64) (followers []*broker.Delive
 	if d == nil || d.Message.Group == "" || !s.cons.recalls {
 		return nil
 	}
-	revoked := broker.Revoke(s.cons.source, math.MaxInt)
+	revoked := s.cons.source.Revoke(math.MaxInt)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.credit -= revoked

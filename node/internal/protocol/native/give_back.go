@@ -93,7 +93,7 @@ func (g *prefetchReturns) takeBack(choose func() []*broker.Delivery) {
 	s := g.sender
 	s.cons.settling.Lock()
 	defer s.cons.settling.Unlock()
-	revoked := broker.Revoke(s.cons.source, math.MaxInt)
+	revoked := s.cons.source.Revoke(math.MaxInt)
 	s.mu.Lock()
 	s.credit -= revoked
 	taken := choose()
@@ -101,7 +101,7 @@ func (g *prefetchReturns) takeBack(choose func() []*broker.Delivery) {
 		g.slowDown()
 	}
 	s.mu.Unlock()
-	broker.GiveBack(s.cons.source, taken)
+	s.cons.source.GiveBack(taken)
 	s.proceed()
 }
 

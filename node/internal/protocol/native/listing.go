@@ -122,7 +122,7 @@ func (r *request) collectSubscriptions(add func(string, listed[message.Subscript
 	}
 	matchesTopic := func(name string) bool { return matches(destinations.Topic(name)) }
 	topics := 0
-	for _, s := range r.service.subscriptions.Subscriptions() {
+	for _, s := range r.service.Broker.Local().Subscriptions() {
 		if !s.Durable || r.At != "" && !slices.ContainsFunc(s.Topics, matchesTopic) {
 			continue
 		}

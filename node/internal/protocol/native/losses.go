@@ -23,7 +23,7 @@ func (l *lossReporter) revision() uint64 {
 	if !cons.ofTopic && !cons.ofTemporaryQueue {
 		return 0
 	}
-	losses := broker.LossesOf(cons.source)
+	losses := cons.source.Losses()
 	if losses == nil {
 		return cons.epoch
 	}
@@ -46,9 +46,9 @@ func (l *lossReporter) revision() uint64 {
 func (l *lossReporter) reachedRevision() uint64 {
 	cons := l.cons
 	if cons.shared { // the consumers have no common place
-		return broker.LossesOf(cons.source).Revision()
+		return cons.source.Losses().Revision()
 	}
-	return broker.ReachedRevision(cons.source)
+	return cons.source.ReachedRevision()
 }
 
 // announceRevision has the client ask again if the answer would have another revision.
@@ -64,14 +64,14 @@ func (l *lossReporter) announceRevision() {
 // noteProgress follows the settling of deliveries, which may have been the last before a loss.
 func (l *lossReporter) noteProgress() {
 	cons := l.cons
-	if cons.passive && cons.ofTopic && !cons.shared && broker.HasLossAhead(cons.source) {
+	if cons.passive && cons.ofTopic && !cons.shared && cons.source.HasLossAhead() {
 		l.announceRevision()
 	}
 }
 
 // noteRecreated records that the node had forgotten the consumer's temporary queue, with whatever was sent to it.
 func (l *lossReporter) noteRecreated() {
-	if losses := broker.LossesOf(l.cons.source); losses != nil && l.cons.ofTemporaryQueue {
+	if losses := l.cons.source.Losses(); losses != nil && l.cons.ofTemporaryQueue {
 		losses.Revise()
 	}
 }
@@ -81,13 +81,13 @@ func (l *lossReporter) lossBefore(d *broker.Delivery) uint64 {
 	if !l.marks {
 		return 0
 	}
-	return cmp.Or(broker.LossBefore(d), l.unmarked.Swap(0))
+	return cmp.Or(d.LossBefore(), l.unmarked.Swap(0))
 }
 
 // missed returns message.DestinationAnswer.Missed. A client that does not confirm it counts as told by the revision.
 func (l *lossReporter) missed(revision uint64, confirms bool) bool {
 	cons := l.cons
-	losses := broker.LossesOf(cons.source)
+	losses := cons.source.Losses()
 	if losses != nil && cons.ofTemporaryQueue {
 		return losses.Untold()
 	}

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"math"
 	"slices"
-
-	"github.com/hyroute/hyroute/node/broker"
 )
 
 // An outage is what a plain subscription's sessionSender needs in order to outlast the session. A delivery that the
@@ -20,7 +18,7 @@ type outage struct {
 func (s *sessionSender) beginOutage() {
 	s.cons.settling.Lock()
 	defer s.cons.settling.Unlock()
-	revoked := broker.Revoke(s.cons.source, math.MaxInt) // Suspend would drop messages of QoS 0
+	revoked := s.cons.source.Revoke(math.MaxInt) // Suspend would drop messages of QoS 0
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.credit -= revoked

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/auth"
-	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/internal/lag"
 	"github.com/hyroute/hyroute/node/internal/topics"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -12,7 +11,7 @@ import (
 
 // A parking is the state of a plain subscription, or of a temporary queue's consumer, that waits for its client beyond
 // the grace period. Its queue collects messages, but counts against no limit that could refuse anyone (see
-// broker.SetAbsent).
+// broker.Queue.SetAbsent).
 type parking struct {
 	expiry *lag.Timer
 }
@@ -49,8 +48,7 @@ func (s *Service) leaveIfEmpty(c *client) {
 
 func (cons *consumer) park(since time.Time) {
 	s := cons.service
-	supported := broker.SetAbsent(cons.queue, true)
-	if !supported {
+	if !cons.queue.SetAbsent(true) {
 		return
 	}
 	cons.parked = &parking{}
@@ -67,7 +65,7 @@ func (cons *consumer) unpark(login *auth.Login) (intact bool, err error) {
 		return false, err
 	}
 	cons.release = release
-	exists := broker.SetAbsent(cons.queue, cons.observes)
+	exists := cons.queue.SetAbsent(cons.observes)
 	if !exists {
 		c.drop(cons)
 		return false, nil
@@ -123,11 +121,11 @@ func (s *Service) changeTemporaries(c *client, change func(*temporary) (kept boo
 	s.deleteTemporaries(c, func(d temporary) bool { return ended[d.Destination] })
 }
 
-// setAbsent is broker.SetAbsent for a temporary address. It reports false for a topic.
+// setAbsent is broker.Queue.SetAbsent for a temporary address. It reports false for a topic.
 func (s *Service) setAbsent(d address.Destination, absent bool) bool {
 	if d.Routing != address.Anycast {
 		return false
 	}
 	queue, err := s.Broker.Queue(d)
-	return err == nil && broker.SetAbsent(queue, absent)
+	return err == nil && queue.SetAbsent(absent)
 }

@@ -46,7 +46,7 @@ func (r *request) flow() (answer message.DestinationAnswer, err error) {
 func (p *pull) apply(f *message.Flow) {
 	s := p.sender
 	p.silence.reset(pullTimeout)
-	broker.Revoke(s.cons.source, math.MaxInt) // so that returned messages are redelivered in queue order
+	s.cons.source.Revoke(math.MaxInt) // so that returned messages are redelivered in queue order
 	s.mu.Lock()
 	for _, n := range f.Decline {
 		if d := s.pending[n]; d != nil {
@@ -71,7 +71,7 @@ func (p *pull) apply(f *message.Flow) {
 	p.settle(f.Release, func(d *broker.Delivery) { d.Return(false) })
 	p.grant()
 	if f.Drain {
-		broker.Drain(s.cons.source)
+		s.cons.source.Drain()
 		p.through = p.last()
 	}
 }

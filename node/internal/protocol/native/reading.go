@@ -43,7 +43,7 @@ func (r *reading) start(known uint64) {
 	if r.subscription.Resumed {
 		inherited = known
 	}
-	revision := cmp.Or(inherited, broker.ReachedRevision(r.cons.source))
+	revision := cmp.Or(inherited, r.cons.source.ReachedRevision())
 	r.revision.Store(revision)
 	r.cursor.Start(r.subscription.Retained, inherited)
 	r.subscription.Retained = nil
@@ -116,8 +116,8 @@ func (r *reading) update(force bool) {
 		return
 	}
 	known := r.subscription.Hold.Position()
-	revision := broker.ReachedRevision(cons.source)
-	if broker.HasLossAhead(cons.source) { // a client that went on from behind the loss would never hear of it
+	revision := cons.source.ReachedRevision()
+	if cons.source.HasLossAhead() { // a client that went on from behind the loss would never hear of it
 		through = known
 	}
 	moved := through > known && r.unread.Load() == 0

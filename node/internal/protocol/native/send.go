@@ -99,7 +99,7 @@ func (r *request) put(to destinations.Resolution, retry bool, done sendResult) {
 	m.To = to.Destination
 	m.Mandatory = to.Adopted
 	m.Repeated = r.Try > 1 && marksRepeats(r, to)
-	broker.Commit(r.service.Broker, broker.Batch{Sends: []*broker.Message{m}, Record: r.record}, func(err error) {
+	r.service.Broker.Commit(broker.Batch{Sends: []*broker.Message{m}, Record: r.record}, func(err error) {
 		if !retry || !errors.Is(err, broker.ErrNoAddress) {
 			done(m.To.String(), err)
 		} else if again, err := r.resolve(r.At, destinations.Send); err != nil {

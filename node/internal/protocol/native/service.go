@@ -46,18 +46,16 @@ type Service struct {
 	Sessions Sessions            // nil if no MQTT server uses the Broker
 	Topics   topics.Source       // nil if no subscription gets positions
 
-	runtime       services.Runtime // the Runtime, adapted
-	feeds         []*topicFeeds    // nil unless StartFeeds was called
-	notStored     journal.Warning
-	admin         broker.Admin             // the Broker; nil if it is not one
-	subscriptions broker.SubscriptionAdmin // the Broker; nil if it is not one
-	listings      paging.Cache
+	runtime   services.Runtime // the Runtime, adapted
+	feeds     []*topicFeeds    // nil unless StartFeeds was called
+	notStored journal.Warning
+	listings  paging.Cache
 
 	tasks    serial.Queues // one for each client, and one more for each peer node that it uses
 	sends    deduplicator
 	lostJobs lostJobs
 	ids      *requestIDs // nil on a node without a journal
-	start    sync.Once   // sets runtime, ids and the Broker's other interfaces
+	start    sync.Once   // sets runtime and ids
 	order    sendOrder
 	epoch    atomic.Uint64 // see runEpoch
 	mu       sync.Mutex
@@ -113,10 +111,8 @@ func (s *Service) Handle(from string, value []byte, reply func(code uint64, answ
 
 func (s *Service) initialize() {
 	s.runtime = adapt(s.Runtime)
-	s.ids = recoverRequestIDs(broker.AdmissionOf(s.Broker))
+	s.ids = recoverRequestIDs(s.Broker.Local().Admission())
 	s.listings.Budget = s.Budget
-	s.admin, _ = s.Broker.(broker.Admin)
-	s.subscriptions, _ = s.Broker.(broker.SubscriptionAdmin)
 }
 
 // login returns the login under which a runtime uses queues and topics.
@@ -280,11 +276,11 @@ func (r *request) serve() {
 	case "list":
 		r.finish(r.list())
 	case "peek", "purge", "requeue":
-		r.finishIf(r.service.admin != nil, r.administer)
+		r.finish(r.administer())
 	case "subscriptions":
-		r.finishIf(r.service.subscriptions != nil, r.listSubscriptions)
+		r.finish(r.listSubscriptions())
 	case "purgeSubscription", "deleteSubscription":
-		r.finishIf(r.service.subscriptions != nil, r.changeSubscription)
+		r.finish(r.changeSubscription())
 	default:
 		r.refuse(fmt.Errorf("unknown operation %.40q: do must be send, consume, accept, return, close, temporary, "+
 			"leave, list, browse, flow, peek, purge, requeue, sendBatch, subscriptions, purgeSubscription or "+
@@ -297,7 +293,7 @@ func (r *request) refuse(err error) { r.replyWhenStored(errorAnswer(err)) }
 // replyWhenStored replies once a durable node has stored the request's effects. If storing fails, no reply is sent, and
 // the client repeats the request to the next node that owns the queues.
 func (r *request) replyWhenStored(code uint64, answer message.DestinationAnswer) {
-	if j := broker.JournalOf(r.service.Broker); j != nil {
+	if j := r.service.Broker.Local().Journal(); j != nil {
 		// only this path allocates, and it does not keep the body
 		reply := r.reply
 		kept := answer

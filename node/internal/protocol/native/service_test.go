@@ -84,15 +84,15 @@ func TestSentTwice(t *testing.T) {
 
 // stuck is a broker where one address does not answer, as that of a node that is away.
 type stuck struct {
-	broker.Broker // not *broker.Memory, whose Commit would bypass Send
-	until         chan struct{}
+	broker.Broker
+	until chan struct{}
 }
 
-func (s stuck) Send(to address.Destination, m *broker.Message) error {
-	if to.Name == "away" {
+func (s stuck) Commit(batch broker.Batch, done func(error)) {
+	if m := batch.Sends[0]; m.To.Name == "away" {
 		<-s.until
 	}
-	return s.Broker.Send(to, m)
+	s.Broker.Commit(batch, done)
 }
 
 // A client whose requests wait holds up no other, and is told when too many do.

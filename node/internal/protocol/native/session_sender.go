@@ -119,7 +119,7 @@ func (s *sessionSender) skipTooLarge(d *broker.Delivery, reason string) {
 		s.grant()
 		return
 	}
-	broker.Revoke(s.cons.source, math.MaxInt) // a flow may have renewed the credit meanwhile
+	s.cons.source.Revoke(math.MaxInt) // a flow may have renewed the credit meanwhile
 	s.pull.grant()
 }
 

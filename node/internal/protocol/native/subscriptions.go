@@ -14,7 +14,7 @@ import (
 type Sessions interface {
 	// Owns reports whether a subscription is one of the server's.
 	Owns(id broker.ID) bool
-	// DeleteSubscription works like the method of broker.SubscriptionAdmin. It calls allow for each further topic that
+	// DeleteSubscription works like the method of broker.Memory. It calls allow for each further topic that
 	// the deletion would affect, and fails if allow returns an error.
 	DeleteSubscription(id broker.ID, allow func(topic string) error) error
 }
@@ -34,7 +34,7 @@ func (r *request) changeSubscription() (answer message.DestinationAnswer, err er
 	}
 	answer.At = r.At
 	if r.Do == "purgeSubscription" {
-		answer.Count, err = r.service.subscriptions.PurgeSubscription(s.ID, r.Limit)
+		answer.Count, err = r.service.Broker.Local().PurgeSubscription(s.ID, r.Limit)
 	} else if err = r.deleteSubscription(s.ID); err == nil {
 		answer.Count = s.Waiting + s.Held
 	}
@@ -48,7 +48,7 @@ func (r *request) changeSubscription() (answer message.DestinationAnswer, err er
 // managedSubscription finds the request's subscription. An ID can be guessed, so a missing subscription gets the same
 // refusal as a forbidden one, unless the client may manage all topics.
 func (r *request) managedSubscription() (s broker.SubscriptionState, err error) {
-	all := r.service.subscriptions.Subscriptions()
+	all := r.service.Broker.Local().Subscriptions()
 	i := slices.IndexFunc(all, func(s broker.SubscriptionState) bool { return s.ID.UniqueName() == r.At })
 	if i >= 0 {
 		s = all[i]
@@ -74,5 +74,5 @@ func (r *request) deleteSubscription(id broker.ID) error {
 			return nil
 		})
 	}
-	return r.service.subscriptions.DeleteSubscription(id)
+	return r.service.Broker.Local().DeleteSubscription(id)
 }

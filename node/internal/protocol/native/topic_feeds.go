@@ -106,7 +106,7 @@ func (all *topicFeeds) Flush() {
 func (all *topicFeeds) send(round feed.Round) {
 	var err error
 	if len(round.Session)+len(round.Socket) > 0 {
-		err = broker.Sync(all.broker)
+		err = all.broker.Sync()
 	}
 	began := time.Now()
 	if err == nil {

@@ -340,7 +340,7 @@ type outgoing struct {
 // awaitStored holds receipts and messages back until the changes behind them are on disk.
 func (c *connection) awaitStored(items []outgoing) error {
 	if slices.ContainsFunc(items, func(o outgoing) bool { return o.frame != nil || o.delivery != nil }) {
-		return broker.Sync(c.server.Broker)
+		return c.server.Broker.Sync()
 	}
 	return nil
 }

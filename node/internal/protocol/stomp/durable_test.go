@@ -7,7 +7,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/internal/storage/journal/journaltest"
 )
 
@@ -22,7 +21,7 @@ func TestNothingLeavesBeforeTheSync(t *testing.T) {
 		if synctest.Wait(); s.Broker.Stats().Received != 3 {
 			t.Error("the sends were not pipelined")
 		}
-		broker.JournalOf(s.Broker).Close()
+		s.Broker.Local().Journal().Close()
 		for _, c := range []*client{sender, consumer} {
 			if got, _ := io.ReadAll(c.Conn); len(got) > 0 {
 				t.Errorf("got %q for a message that was never stored", got)

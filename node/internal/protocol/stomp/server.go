@@ -62,7 +62,7 @@ func (s *Server) warnNotPersistent() {
 }
 
 func (s *Server) warnNotStored(request string) {
-	s.notStored.IfMissing(broker.JournalOf(s.Broker), s.Logger, request)
+	s.notStored.IfMissing(s.Broker.Local().Journal(), s.Logger, request)
 }
 
 func (s *Server) limits() Limits {
@@ -85,7 +85,7 @@ func (s *Server) Serve(conn net.Conn) {
 	c.input = inbound.Input[*Frame]{Account: c.account, Read: c.read, Size: frameSize, Overtake: c.overtake}
 	c.writer = writer.New(conn, writeTimeout, maxQueuedOutput, c.encode, c.written)
 	c.writer.OnError(c.source.WriteFailed)
-	if broker.JournalOf(s.Broker) != nil {
+	if s.Broker.Local().Journal() != nil {
 		c.writer.Gate(c.awaitStored)
 	}
 	defer c.leave()

@@ -204,13 +204,13 @@ func (s *subscription) openTopic(req *request, r *destinations.Resolution) (err 
 		return err
 	}
 	// Collect keeps an existing binding, with the no-local setting of an earlier connection.
-	return broker.StageChange(c.server.Broker, broker.Bind{Queue: s.queue, Binding: binding})
+	return s.queue.TryBind(binding)
 }
 
 // browse sends copies of the waiting messages, and then the end marker that ActiveMQ clients expect.
 func (s *subscription) browse(selector *broker.Selector) error {
 	end := &broker.Message{To: s.to, Headers: []broker.Header{{Key: "browser", Value: "end"}}}
-	if err := broker.BrowsePages(s.queue, selector, prefetchAuto, s.sendCopies); err != nil {
+	if err := s.queue.BrowsePages(selector, prefetchAuto, s.sendCopies); err != nil {
 		return err
 	}
 	return s.sendCopies([]*broker.Message{end})
@@ -254,7 +254,7 @@ func (c *connection) unsubscribe(f *Frame) error {
 	}
 	c.remove(s)
 	if s.durable && forget != "" {
-		return broker.StageChange(c.server.Broker, broker.DeleteQueue{Queue: s.queue})
+		s.queue.Delete()
 	}
 	return nil
 }

@@ -151,7 +151,7 @@ func (c *connection) try(all []sending, settlements []broker.Settlement, stale b
 			messages = append(messages, s.message)
 		}
 		var err error
-		if len(messages) == 1 && len(settlements) == 0 && broker.JournalOf(c.server.Broker) == nil {
+		if len(messages) == 1 && len(settlements) == 0 && c.server.Broker.Local().Journal() == nil {
 			err = c.server.Broker.SendAll(messages)
 		} else {
 			batch := broker.Batch{Sends: messages, Settlements: settlements, Staged: true}

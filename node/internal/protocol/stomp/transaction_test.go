@@ -216,6 +216,8 @@ type distant struct {
 	refused chan struct{}
 }
 
+func (d *distant) Commit(batch broker.Batch, done func(error)) { done(d.SendAll(batch.Sends)) }
+
 func (d *distant) SendAll(messages []*broker.Message) error {
 	var ours []*broker.Message
 	for _, m := range messages {

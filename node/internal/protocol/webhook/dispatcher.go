@@ -96,7 +96,7 @@ func (dp *dispatcher) consume(queue broker.Queue) (err error) {
 
 // add accepts a delivery. The broker calls it, so it must not block.
 func (dp *dispatcher) add(j *job) {
-	if journal := broker.JournalOf(dp.hook.Broker); journal != nil {
+	if journal := dp.hook.Broker.Local().Journal(); journal != nil {
 		j.horizon = journal.Horizon()
 	}
 	dp.mu.Lock()
@@ -234,7 +234,7 @@ func (dp *dispatcher) deleteFormerIfEmpty(now time.Time) time.Duration {
 	if state, found := dp.hook.subscription(); found && len(state.Topics)+state.Waiting+state.Held == 0 {
 		dp.sources[1].consumer.Close()
 		dp.sources = dp.sources[:1]
-		_ = dp.hook.Broker.DeleteSubscription(state.ID) // an operator may have deleted it already
+		_ = dp.hook.Broker.Local().DeleteSubscription(state.ID) // an operator may have deleted it already
 	}
 	return emptyCheckInterval
 }
@@ -282,7 +282,7 @@ func (dp *dispatcher) request(ctx context.Context, j *job, config *Config) {
 	defer func() { dp.finished <- j }()
 	// Wait until the message is durable. If a crash lost a message that the endpoint has seen, its sender would repeat
 	// it under another ID.
-	if journal := broker.JournalOf(dp.hook.Broker); journal != nil {
+	if journal := dp.hook.Broker.Local().Journal(); journal != nil {
 		if err := journal.Wait(j.horizon); err != nil {
 			j.outcome = outcome{result: Unreachable}
 			return
@@ -360,7 +360,7 @@ func (dp *dispatcher) giveBack(j *job, tried bool) {
 // credit first, so nothing more arrives until the next grant.
 func (dp *dispatcher) returnWaiting(which func(*job) bool) {
 	for _, s := range dp.sources {
-		s.credit -= broker.Revoke(s.consumer, math.MaxInt)
+		s.credit -= s.consumer.Revoke(math.MaxInt)
 	}
 	dp.collect()
 	dp.waiting = slices.DeleteFunc(dp.waiting, func(j *job) bool {

@@ -104,7 +104,7 @@ func (h *hook) consumeFormerTopic(dp *dispatcher) error {
 
 // subscription returns the state of the webhook's subscription, if it has one.
 func (h *hook) subscription() (state broker.SubscriptionState, found bool) {
-	all := h.Broker.Subscriptions()
+	all := h.Broker.Local().Subscriptions()
 	id := subscriptionID(h.config.Load().name)
 	i := slices.IndexFunc(all, func(s broker.SubscriptionState) bool { return s.ID == id })
 	if i < 0 {

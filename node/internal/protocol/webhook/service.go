@@ -12,15 +12,9 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// Broker is what webhooks need of the node's broker.
-type Broker interface {
-	broker.Broker
-	broker.SubscriptionAdmin
-}
-
 // Options are the parts of the node that webhooks use.
 type Options struct {
-	Broker   Broker
+	Broker   broker.Broker
 	Resolver *destinations.Resolver
 	Budget   *budget.Budget
 	Logger   *slog.Logger
@@ -110,7 +104,7 @@ func (s *Service) retire(wanted map[string]address.Reading) {
 }
 
 func (s *Service) subscriptions() []broker.SubscriptionState {
-	return slices.DeleteFunc(s.options.Broker.Subscriptions(), func(state broker.SubscriptionState) bool {
+	return slices.DeleteFunc(s.options.Broker.Local().Subscriptions(), func(state broker.SubscriptionState) bool {
 		return state.ID.Protocol != protocol
 	})
 }

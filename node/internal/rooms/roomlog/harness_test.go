@@ -273,7 +273,7 @@ func (n *node) checkEmpty(rooms ...string) {
 	if s := &n.storage; s.journalBytes+s.summaryMemory+s.inJournal.Len()+len(s.loaded) != 0 {
 		n.t.Errorf("without logs: %d bytes in the journal, %d of summaries", s.journalBytes, s.summaryMemory)
 	}
-	broker.LimitStorage(n.broker, func(string) int { return 1 })
+	n.broker.Admission().Quotas.SetLimit(func(string) int { return 1 })
 	err := errors.Join(broker.CheckStorage(n.broker, "alice", 1), broker.CheckStorage(n.broker, "bob", 1))
 	if err != nil || n.Stats() != empty || n.budget.Used() != 0 {
 		n.t.Errorf("without logs: %+v, %d bytes of memory, quota %v", n.Stats(), n.budget.Used(), err)

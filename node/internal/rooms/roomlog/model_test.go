@@ -196,7 +196,7 @@ func (m *model) limit(disk, quota bool) {
 	if m.overQuota = quota; m.disk != nil {
 		m.disk.Full.Store(disk)
 	}
-	broker.LimitStorage(m.broker, func(string) int { return map[bool]int{true: 1}[quota] })
+	m.broker.Admission().Quotas.SetLimit(func(string) int { return map[bool]int{true: 1}[quota] })
 }
 
 // refused reports whether err is a refusal, for which there must be a cause.

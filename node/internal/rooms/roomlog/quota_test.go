@@ -14,7 +14,7 @@ import (
 const testQuota = 10_000
 
 func (n *node) limitUsers() *node {
-	broker.LimitStorage(n.broker, func(string) int { return testQuota })
+	n.broker.Admission().Quotas.SetLimit(func(string) int { return testQuota })
 	return n
 }
 

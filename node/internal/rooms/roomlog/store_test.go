@@ -117,7 +117,7 @@ func TestASnapshotFreesAFullQuota(t *testing.T) {
 	check(t, n.append("r", 1, 1, strings.Repeat("x", 900)))
 	n = n.restart()
 	fails(t, n.append("r", 1, 2, strings.Repeat("x", 90)), ErrFull)
-	broker.LimitStorage(n.broker, func(string) int { return 500 })
+	n.broker.Admission().Quotas.SetLimit(func(string) int { return 500 })
 	fails(t, n.append("r", 1, 3, "y"), broker.ErrStorageQuota)
 	_, err := n.sendPart(&roomwire.LogRequest{Room: "r", LogPosition: n.read("r").end, Snapshot: 1}, "small")
 	check(t, err)

@@ -48,7 +48,7 @@ func (o owner) sendEach(queue string, bodies []string) {
 func (o owner) browse(queue string, want []string) (found int, err error) {
 	q, err := o.memory.Queue(o.queue(queue))
 	check(o.t, err)
-	err = broker.BrowsePages(q, nil, 10, func(page []*broker.Message) error {
+	err = q.BrowsePages(nil, 10, func(page []*broker.Message) error {
 		for _, m := range page {
 			if string(m.Body) != want[found] {
 				o.t.Errorf("message %d is %.20q", found, m.Body)

@@ -106,7 +106,7 @@ func (o owner) send(queue string, bodies ...string) error {
 
 func (o owner) purge(queue string, limit int) {
 	_, err := o.memory.Purge(o.queue(queue), limit)
-	check(o.t, errors.Join(err, broker.Sync(o.memory)))
+	check(o.t, errors.Join(err, o.memory.Sync()))
 }
 
 func (o owner) holds(queue string, want ...string) {

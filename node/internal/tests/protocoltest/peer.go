@@ -56,7 +56,7 @@ func (p *HangingPeer) local(d address.Destination) address.Destination {
 	return d
 }
 
-// Commit implements broker.Async.
+// Commit implements broker.Broker.
 func (p *HangingPeer) Commit(batch broker.Batch, done func(error)) {
 	if p.HasRoom && len(batch.Sends) == 1 && batch.Sends[0].To.Host != "" {
 		go p.commit(batch, done)
@@ -85,6 +85,9 @@ func (p *HangingPeer) Send(to address.Destination, m *broker.Message) error {
 	m.To = to
 	return p.SendAll([]*broker.Message{m})
 }
+
+// Stage implements broker.Broker.
+func (p *HangingPeer) Stage(m *broker.Message) error { return p.Send(m.To, m) }
 
 // SendAll implements broker.Broker.
 func (p *HangingPeer) SendAll(all []*broker.Message) error {

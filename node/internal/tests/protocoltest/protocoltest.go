@@ -47,7 +47,7 @@ func NewWithClock(t *testing.T, config string, clock *wallclock.Clock) *Node {
 	n := &Node{t: t, Auth: auth.New(nil, auth.Options{}), Budget: budget.New(1)}
 	n.Drops = drops.New(slog.New(slog.DiscardHandler))
 	n.Broker = &broker.Memory{Budget: n.Budget, Drops: n.Drops}
-	broker.AdmissionOf(n.Broker).Clock = clock
+	n.Broker.Admission().Clock = clock
 	var err error
 	n.Resolver, err = destinations.New(domain, destinations.Config{}, n.Broker)
 	testbed.Check(n.t, err)
