@@ -89,6 +89,6 @@ func readAsClient(envelope []byte) error {
 		}
 		return nil
 	}
-	_, err := frame.ReadEnvelope(envelope)
+	_, err := frame.ReadEnvelopeUpTo(frame.MaxHandle, envelope)
 	return err
 }

@@ -304,7 +304,7 @@ func (u *user) nextEnvelope() frame.Envelope {
 	if !p.binary {
 		u.t.Fatalf("got text %s", p.bytes)
 	}
-	e, err := frame.ReadEnvelope(p.bytes)
+	e, err := frame.ReadEnvelopeUpTo(frame.MaxHandle, p.bytes)
 	check(u.t, err)
 	return e
 }

@@ -31,7 +31,7 @@ func stuff(t *testing.T, from, u *user) int {
 		if !p.binary {
 			continue
 		}
-		e, err := frame.ReadEnvelope(p.bytes)
+		e, err := frame.ReadEnvelopeUpTo(frame.MaxHandle, p.bytes)
 		if err != nil || e.Kind != frame.KindNotice || e.Reason != frame.NoticeFull || string(e.Frame) != f[:frame.NoticeHead] {
 			t.Fatalf("got %+v, %v", e, err)
 		}

@@ -73,7 +73,7 @@ func (r *relay) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 			}
 			continue
 		}
-		e, err := frame.ReadEnvelope(b)
+		e, err := frame.ReadEnvelopeUpTo(frame.MaxHandle, b)
 		if err != nil {
 			return
 		}

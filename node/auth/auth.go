@@ -32,7 +32,6 @@ type Options struct {
 type Authenticator struct {
 	options  Options
 	observer Observer
-	resolver *destinations.Resolver // set by ForResolver
 	rules    atomic.Pointer[Rules]
 	version  atomic.Uint64 // counts changes of rules, keys and logouts; changed with mu held
 	failures throttle
@@ -77,14 +76,6 @@ func New(rules *Rules, o Options) *Authenticator {
 	return a
 }
 
-// ForResolver returns an Authenticator for a protocol server that runs on its own. It knows the passcodes and keys
-// of the resolver's users, and neither tokens nor revocation.
-func ForResolver(r *destinations.Resolver) *Authenticator {
-	a := New(nil, Options{})
-	a.resolver = r
-	return a
-}
-
 // Refusing returns an Authenticator that refuses every login with the cause.
 func Refusing(cause *LimitError) *Authenticator {
 	a := New(nil, Options{})
@@ -109,12 +100,6 @@ func (a *Authenticator) checkCredentials(c Credentials) (*Login, error) {
 	client := Client{c.Protocol, c.Remote, c.Name[:min(len(c.Name), maxUserBytes)]}
 	var p proof
 	switch rules := a.rules.Load(); {
-	case a.resolver != nil:
-		user, err := a.resolver.Login(c.Name, c.Password)
-		if err != nil {
-			return nil, errPasscode
-		}
-		return a.untracked(c.Protocol, user), nil
 	case rules.verifier != nil && looksLikeToken(c.Password):
 		p.token = c.Password
 	case rules.restricted():
@@ -161,8 +146,8 @@ func (a *Authenticator) login(l *Login, client Client, p proof) (*Login, error) 
 	if err := a.authenticate(client, p, func(g *grant) error { return a.admit(l, g) }); err != nil {
 		return nil, err
 	}
-	if o, ok := a.observer.(ClaimObserver); ok && l.grant.Load().ignored != nil {
-		o.ClaimIgnored(l.client(), l.grant.Load().ignored)
+	if ignored := l.grant.Load().ignored; ignored != nil {
+		a.observer.ClaimIgnored(l.client(), ignored)
 	}
 	return l, nil
 }
@@ -292,13 +277,6 @@ func (a *Authenticator) prune(acct *account) {
 
 // Runtime returns the login under which a runtime may use queues and topics. The caller does not close it.
 func (a *Authenticator) Runtime(url address.Address) (*Login, error) {
-	if a.resolver != nil {
-		user, err := a.resolver.Holder(url.ID())
-		if err != nil {
-			return nil, ErrLoginRequired
-		}
-		return a.untracked(destinations.Native, user), nil
-	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	rules := a.rules.Load()

@@ -67,9 +67,9 @@ type Logouts struct {
 // Logouts returns the users who were logged out.
 func (a *Authenticator) Logouts() *Logouts { return &a.logouts }
 
-// ValidFrom returns the earliest iat that is accepted after a logout at the given time. iat has whole seconds, so a
+// validFrom returns the earliest iat that is accepted after a logout at the given time. iat has whole seconds, so a
 // token from the same second may be older than the logout.
-func ValidFrom(logout time.Time) time.Time { return logout.Truncate(time.Second).Add(time.Second) }
+func validFrom(logout time.Time) time.Time { return logout.Truncate(time.Second).Add(time.Second) }
 
 // Next returns the time for a new logout, in whole milliseconds. It is later than now if one of the user's clients has
 // a token from an issuer whose clock is a little ahead.
@@ -89,7 +89,7 @@ func (ls *Logouts) Next(user string) time.Time {
 }
 
 // Add applies a logout, unless a later one is known, and reports whether the user had none. It ends the user's logins
-// with ErrRevoked: those with an earlier token, and those without a token that began before ValidFrom.
+// with ErrRevoked: those with an earlier token, and those without a token that began before validFrom.
 func (ls *Logouts) Add(user string, at time.Time) (first bool) {
 	return ls.add(user, logout{at, time.Now()})
 }
@@ -113,7 +113,7 @@ func (ls *Logouts) add(user string, added logout) (first bool) {
 	a.version.Add(1) // a login that is being checked starts again
 	for _, l := range a.loginsOf(user) {
 		if token := l.grant.Load().proof.token; token != "" && ls.refuses(user, issueTime(token)) ||
-			token == "" && l.began.Before(ValidFrom(added.at)) {
+			token == "" && l.began.Before(validFrom(added.at)) {
 			l.end(ErrRevoked)
 		}
 	}
@@ -132,7 +132,7 @@ func (ls *Logouts) ValidFrom(user string) time.Time {
 	ls.mu.RLock()
 	defer ls.mu.RUnlock()
 	if l, found := ls.times[user]; found {
-		return ValidFrom(l.effective())
+		return validFrom(l.effective())
 	}
 	return time.Time{}
 }
@@ -158,7 +158,7 @@ func (ls *Logouts) Expire(now time.Time) (users []string) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	for user, l := range ls.times {
-		if !isMarker(user) && now.Sub(ValidFrom(l.at)) > config.MaxAge+clockSkew {
+		if !isMarker(user) && now.Sub(validFrom(l.at)) > config.MaxAge+clockSkew {
 			users = append(users, user)
 		}
 	}
@@ -204,7 +204,7 @@ func (ls *Logouts) refuses(user string, issued *jwt.NumericDate) bool {
 // ignored: after the clock was set back, it would refuse every token of every user.
 func (ls *Logouts) expired(issued *jwt.NumericDate) bool {
 	at := ls.At(ForgottenLogouts)
-	return issued != nil && !at.IsZero() && issued.Before(ValidFrom(at)) && ValidFrom(at).Before(time.Now())
+	return issued != nil && !at.IsZero() && issued.Before(validFrom(at)) && validFrom(at).Before(time.Now())
 }
 
 // validIssueTime reports whether an iat is present and not in the future. An iat in milliseconds is in the future.

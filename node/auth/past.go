@@ -48,8 +48,8 @@ func (p *pastRules) since(t time.Time) (rules []*Rules, known bool) {
 
 // AllowedSince reports whether a client's user satisfied allowed under all rules that reloads have replaced since a
 // time. login is called only if there are any. It is for the node itself.
-func AllowedSince(
-	a *Authenticator, t time.Time, login func() (*Login, error), allowed func(*destinations.User) bool,
+func (a *Authenticator) AllowedSince(
+	t time.Time, login func() (*Login, error), allowed func(*destinations.User) bool,
 ) bool {
 	past, known := a.past.since(t)
 	if len(past) == 0 || !known {
@@ -80,9 +80,9 @@ func (r *Rules) userOf(l *Login) (*destinations.User, error) {
 	return g.user, nil
 }
 
-// StandingOf returns a text that stays the same from one login of a user to the next, unless the user was logged out in
+// Standing returns a text that stays the same from one login of a user to the next, unless the user was logged out in
 // between, or the tokens have different signers. It is for the node itself.
-func StandingOf(l *Login) string {
+func (l *Login) Standing() string {
 	g := l.grant.Load()
 	if g.user == nil {
 		return ""

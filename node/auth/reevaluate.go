@@ -11,9 +11,6 @@ import (
 // would be refused. It is for work that the node does on behalf of a client that has left, because after Close, reloads
 // no longer update the result of User.
 func (l *Login) Reevaluate() (*destinations.User, error) {
-	if l.auth.resolver != nil { // the Resolver has the users
-		return l.User(), nil
-	}
 	g, err := l.auth.rules.Load().evaluate(l.grant.Load().proof)
 	if err != nil {
 		return nil, err

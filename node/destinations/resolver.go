@@ -419,7 +419,7 @@ func (rules *rules) mayCreate(name string) (addresses, queues, both bool) {
 }
 
 // RefusesWhenFull reports whether a full subscription may refuse the publishers of a topic that a filter matches.
-func RefusesWhenFull(r *Resolver, filter string) bool {
+func (r *Resolver) RefusesWhenFull(filter string) bool {
 	rules := r.rules.Load()
 	return slices.ContainsFunc(rules.settings, func(s *setting) bool {
 		refuses := fullPolicies[strings.ToLower(s.WhenFull)] == broker.RefuseWhenFull

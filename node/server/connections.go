@@ -6,7 +6,6 @@ import (
 
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/internal/connections"
-	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -18,7 +17,7 @@ func newDirectory(s *Server) *connections.Directory {
 		Rooms: func(runtime address.Address) int {
 			bytes := s.services.rooms.partitions().Backlog(runtime)
 			if q := s.owner.current.Load(); q != nil {
-				bytes += rooms.Backlog(q.native.rooms, runtime)
+				bytes += q.native.rooms.Backlog(runtime)
 			}
 			return bytes
 		},
@@ -36,13 +35,13 @@ func newDirectory(s *Server) *connections.Directory {
 		},
 	})
 	if s.member != nil {
-		d.Join(s.member.Mesh(), nodeName(s))
+		d.Join(s.member.Mesh(), s.nodeName())
 	}
 	return d
 }
 
 // nodeName tells the nodes of a cluster apart.
-func nodeName(s *Server) string {
+func (s *Server) nodeName() string {
 	if folder := s.storage.folder; folder != nil {
 		return folder.Member
 	}

@@ -38,8 +38,6 @@ type nativeService struct {
 	stopWatching func()
 }
 
-var _ services.Runtime = (*nativeService)(nil)
-
 // connectNative starts the node's own runtime and the room services, and returns when hyperty://<domain>/destinations
 // is registered. Requests to that address wait until listen is called.
 func connectNative(
@@ -120,19 +118,11 @@ func (n *nativeService) close() {
 	n.rooms.Close()
 }
 
-// Send implements native.Runtime, the type of the queue service's field. That service calls Deliver instead.
-func (n *nativeService) Send(string, string, []byte, func(error)) {
-	panic("server: the queue service must use services.Runtime")
-}
-
 // Deliver implements services.Runtime.
 func (n *nativeService) Deliver(d services.Delivery) {
 	options := delivery.Options{Value: d.Value, Sliding: true, Lazy: d.Lazy, From: n.from, To: d.To, Done: d.Done}
 	n.runtime.Post(host.Draft{Lane: d.Lane, Value: options, Deadline: deliveryTimeout})
 }
-
-// Tracks implements services.Runtime.
-func (n *nativeService) Tracks() bool { return true }
 
 // Absent reports whether a client of this domain has no socket. Others may be reached through their own node.
 func (n *nativeService) Absent(client address.Address) bool {
@@ -141,17 +131,17 @@ func (n *nativeService) Absent(client address.Address) bool {
 }
 
 // followLogins has the services check their clients again whenever a login has changed.
-func followLogins(ctx context.Context, s *Server) {
+func (s *Server) followLogins(ctx context.Context) {
 	for sleep.For(ctx, reviewPause) == nil {
 		select {
 		case <-s.services.Auth.RuntimeChanges():
-			reviewClients(s)
+			s.reviewClients()
 		case <-ctx.Done():
 		}
 	}
 }
 
-func reviewClients(s *Server) {
+func (s *Server) reviewClients() {
 	if q := s.owner.current.Load(); q != nil {
 		q.native.service.Review()
 	}

@@ -195,5 +195,5 @@ func (o *observer) ClaimIgnored(c auth.Client, cause error) {
 type resolverRefusals struct{ auth *auth.Authenticator }
 
 func (r resolverRefusals) Refused(u *destinations.User, use destinations.Use, to address.Destination) {
-	auth.ReportRefusal(r.auth, auth.Client{User: u.ID()}, to.String(), string(use))
+	r.auth.ReportRefusal(auth.Client{User: u.ID()}, to.String(), string(use))
 }

@@ -185,7 +185,7 @@ func (s *Server) Reload() error {
 	s.services.Auth.Apply(next.rules)
 	s.node.ReviewNames()
 	s.workers.Configure(s.node, next.Workers)
-	reviewClients(s)
+	s.reviewClients()
 	if q := s.owner.current.Load(); q != nil {
 		q.webhooks.Configure(next.webhooks)
 	}

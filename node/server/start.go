@@ -110,7 +110,7 @@ func (s *Server) start(ctx context.Context, settings *settings) error {
 	if s.config.Cluster != nil { // now, because no node can load the queues while an incomplete copy leads the journal
 		s.watchReplicas(ctx)
 	}
-	s.group.Go(func() { followLogins(ctx, s) })
+	s.group.Go(func() { s.followLogins(ctx) })
 	if err := s.owner.start(ctx); err != nil {
 		return err
 	}

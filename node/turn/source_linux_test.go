@@ -82,7 +82,7 @@ func TestSTUNAnswersFromTheAddressThatWasAsked(t *testing.T) {
 		socket, err := net.ListenPacket(network, ":0")
 		testbed.Check(t, err)
 		defer socket.Close()
-		go ServeSTUN(socket)
+		go new(STUN).Serve(socket)
 		for _, ip := range asked {
 			expectBinding(t, dialAt(t, ip, socket.LocalAddr()))
 		}

@@ -11,9 +11,6 @@ import (
 // STUN is a STUN server (RFC 8489) that relays nothing and keeps no state for its clients. The zero value is ready.
 type STUN struct{ requests atomic.Uint64 }
 
-// ServeSTUN is [STUN.Serve] for a caller that needs no count.
-func ServeSTUN(socket net.PacketConn) { new(STUN).Serve(socket) }
-
 // Requests returns the number of Binding requests so far.
 func (s *STUN) Requests() uint64 { return s.requests.Load() }
 

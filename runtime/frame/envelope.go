@@ -49,10 +49,8 @@ type Envelope struct {
 	Frame   []byte // FORWARD: the session frame. NOTICE: its first bytes. Aliases the input
 }
 
-// ReadEnvelope parses one binary message. It does not validate the session frame inside.
-func ReadEnvelope(b []byte) (Envelope, error) { return ReadEnvelopeUpTo(MaxHandle, b) }
-
-// ReadEnvelopeUpTo is ReadEnvelope for a socket on which a NAME may define handles up to maxHandle.
+// ReadEnvelopeUpTo parses one binary message from a socket on which a NAME may define handles up to maxHandle. It does
+// not validate the session frame inside.
 func ReadEnvelopeUpTo(maxHandle uint64, b []byte) (Envelope, error) {
 	if len(b) == 0 {
 		return Envelope{}, errors.New("frame: empty envelope")

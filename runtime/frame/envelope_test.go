@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// envelopeVector says what ReadEnvelope makes of bytes. Other bodies read the same file.
+// envelopeVector says what ReadEnvelopeUpTo makes of bytes. Other bodies read the same file.
 type envelopeVector struct {
 	Name    string `json:"name"`
 	Hex     string `json:"hex"`
@@ -61,7 +61,7 @@ func appendEnvelope(b []byte, e Envelope) []byte {
 func TestEnvelopeVectors(t *testing.T) {
 	for _, v := range envelopeVectors(t) {
 		b := unhex(t, v.Hex)
-		e, err := ReadEnvelope(b)
+		e, err := ReadEnvelopeUpTo(MaxHandle, b)
 		if v.Bad {
 			if err == nil {
 				t.Errorf("%s: read %+v", v.Name, e)
@@ -79,7 +79,7 @@ func TestEnvelopeVectors(t *testing.T) {
 
 func TestNoticeIsCut(t *testing.T) {
 	long := bytes.Repeat([]byte{5}, 100)
-	e, err := ReadEnvelope(AppendNotice(nil, 1, NoticeFull, long))
+	e, err := ReadEnvelopeUpTo(MaxHandle, AppendNotice(nil, 1, NoticeFull, long))
 	if err != nil || !bytes.Equal(e.Frame, long[:NoticeHead]) {
 		t.Errorf("read %+v, %v", e, err)
 	}
@@ -90,11 +90,11 @@ func FuzzEnvelope(f *testing.F) {
 		f.Add(unhex(f, v.Hex))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		e, err := ReadEnvelope(b)
+		e, err := ReadEnvelopeUpTo(MaxHandle, b)
 		if err != nil {
 			return
 		}
-		again, err := ReadEnvelope(appendEnvelope(nil, e))
+		again, err := ReadEnvelopeUpTo(MaxHandle, appendEnvelope(nil, e))
 		if err != nil || again.Kind != e.Kind || again.Handle != e.Handle || again.Runtime != e.Runtime || again.Reason != e.Reason || !bytes.Equal(again.Frame, e.Frame) {
 			t.Fatalf("%+v became %+v, %v", e, again, err)
 		}

@@ -170,7 +170,7 @@ func (n *Node) toNode(c *client, kind websocket.MessageType, data []byte) []byte
 		}
 		return data
 	}
-	if e, err := frame.ReadEnvelope(data); err == nil && e.Kind == frame.KindForward && n.tampering.Notice != 0 {
+	if e, err := frame.ReadEnvelopeUpTo(frame.MaxHandle, data); err == nil && e.Kind == frame.KindForward && n.tampering.Notice != 0 {
 		c.socket.Write(n.ctx, kind, frame.AppendNotice(nil, e.Handle, n.tampering.Notice, e.Frame))
 		return nil
 	}
@@ -180,7 +180,7 @@ func (n *Node) toNode(c *client, kind websocket.MessageType, data []byte) []byte
 func (n *Node) toClient(c *client, kind websocket.MessageType, data []byte) []byte {
 	n.lock.Lock()
 	opened := c.opened
-	e, err := frame.ReadEnvelope(data)
+	e, err := frame.ReadEnvelopeUpTo(frame.MaxHandle, data)
 	f := Frame{From: c.peers[e.Handle], To: c.runtime, Data: e.Frame}
 	tampers := false
 	if pair := [2]string{f.From, f.To}; err == nil && e.Kind == frame.KindForward {

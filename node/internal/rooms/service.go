@@ -187,7 +187,7 @@ func (s *Service) Stats() Stats {
 }
 
 // Backlog returns the bytes that wait for a runtime's members at a service.
-func Backlog(s *Service, runtime address.Address) (bytes int) {
+func (s *Service) Backlog(runtime address.Address) (bytes int) {
 	s.locked(func() {
 		for _, m := range s.byRuntime[runtime.String()] {
 			bytes += m.feed.queued()

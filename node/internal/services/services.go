@@ -30,20 +30,17 @@ type Runtime interface {
 	Node
 	// Deliver sends in the order of the calls, and does not wait.
 	Deliver(d Delivery)
-	// Tracks reports whether Deliver calls Done also for a message that was delivered.
-	Tracks() bool
 	// Absent reports whether a client is known to be disconnected.
 	Absent(client address.Address) bool
 }
 
 // A Delivery is a message to an address of a client.
 type Delivery struct {
-	To       address.Address
-	Spelling string // To, as the client wrote it
-	Lane     string
-	Value    []byte
-	Lazy     bool        // the client may delay its acknowledgement
-	Done     func(error) // must not block, and may run before Deliver returns
+	To    address.Address
+	Lane  string
+	Value []byte
+	Lazy  bool        // the client may delay its acknowledgement
+	Done  func(error) // must not block, and may run before Deliver returns
 }
 
 // NoNode is the Node of a service that runs outside one. It knows no client, and never lags.

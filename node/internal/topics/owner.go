@@ -104,7 +104,7 @@ func (o *Owner) permittedSince(since time.Time, r *Request) bool {
 		return o.Auth.Runtime(consumer.Entity())
 	}
 	allowed := func(u *destinations.User) bool { return o.Resolver.Allows(u, destinations.Consume, topicOf(r.Filter)) }
-	return auth.AllowedSince(o.Auth, since, login, allowed)
+	return o.Auth.AllowedSince(since, login, allowed)
 }
 
 // absence begins now.

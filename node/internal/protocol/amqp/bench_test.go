@@ -25,7 +25,7 @@ func BenchmarkQueue(b *testing.B) {
 	memory := &broker.Memory{}
 	resolver, err := destinations.New("localhost", destinations.Config{}, memory)
 	check(nil, err)
-	s := &Server{Broker: memory, Resolver: resolver, Auth: auth.ForResolver(resolver)}
+	s := &Server{Broker: memory, Resolver: resolver, Auth: auth.New(nil, auth.Options{})}
 	s.Logger = slog.New(slog.DiscardHandler)
 	conn, far := net.Pipe()
 	defer conn.Close()

@@ -102,11 +102,7 @@ func (c *connection) authenticate(p *packets.Packet) (err error) {
 	if p.Properties.AuthenticationMethod != "" {
 		return fmt.Errorf("%w: send the passcode or token as the password", packets.ErrBadAuthenticationMethod)
 	}
-	authenticator := c.server.Auth
-	if authenticator == nil {
-		authenticator = auth.ForResolver(c.server.Resolver)
-	}
-	c.login, err = authenticator.Login(auth.Credentials{
+	c.login, err = c.server.Auth.Login(auth.Credentials{
 		Protocol: destinations.MQTT, Remote: c.remote, Name: string(p.Connect.Username),
 		Password: string(p.Connect.Password),
 	})

@@ -36,7 +36,7 @@ const (
 	neverExpires    = 0xffffffff       // the session expiry interval that means "never"
 )
 
-// Server serves MQTT clients. Broker and Resolver must be set.
+// Server serves MQTT clients. Broker, Resolver and Auth must be set.
 type Server struct {
 	Broker   broker.Broker
 	Resolver *destinations.Resolver
@@ -45,9 +45,9 @@ type Server struct {
 	Expiry   time.Duration // maximum lifetime of an offline session; 0: limits.sessionExpiry, or a week
 	Patience time.Duration // how long a PUBLISH before MQTT 5 waits for room in a full queue; default 10 s
 
-	Auth   *auth.Authenticator // nil: the Resolver's users, with default limits
-	Budget *budget.Budget      // nil: unlimited
-	Drops  *drops.Counter      // nil: dropped messages are not reported
+	Auth   *auth.Authenticator
+	Budget *budget.Budget // nil: unlimited
+	Drops  *drops.Counter // nil: dropped messages are not reported
 
 	notStored journal.Warning
 

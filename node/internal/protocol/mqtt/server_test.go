@@ -27,6 +27,7 @@ func configure(t *testing.T, s *Server, config string) {
 		t.Fatal(err)
 	}
 	s.Broker = &broker.Memory{}
+	s.Auth = protocoltest.Authenticator(t, c)
 	if s.Resolver, err = destinations.New("a.example", c, s.Broker); err != nil {
 		t.Fatal(err)
 	}

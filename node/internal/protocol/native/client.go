@@ -86,7 +86,7 @@ func (s *Service) currentClient(runtime address.Address, runID string, login *au
 	s.leave(c)
 	c = &client{runtime: runtime, runID: runID, login: &currentLogin{}, consumers: map[string]*consumer{}}
 	c.login.Store(login)
-	c.recheck = &recheck{node: s.runtime, runtime: runtime}
+	c.recheck = &recheck{node: s.Runtime, runtime: runtime}
 	s.checkPresence(c)
 	c.silence = s.afterSilence(runtime, maxSilence, func() { s.schedule(runtime, c.dropShared) })
 	s.mu.Lock()
@@ -139,7 +139,7 @@ func (s *Service) Present(runtime string, is bool) {
 		return
 	}
 	s.schedule(url, func() {
-		is := is && !(s.isMirror() && s.runtime.Absent(url)) // a client at another node has left a mirror
+		is := is && !(s.isMirror() && s.Runtime.Absent(url)) // a client at another node has left a mirror
 		if c := s.client(url); c != nil && is {
 			s.returned(c)
 		} else if c != nil {
@@ -155,7 +155,7 @@ func (s *Service) ignores(runtime address.Address) bool {
 
 // returned resumes a client that has connected again, unless it is now another user.
 func (s *Service) returned(c *client) {
-	login, err := s.login(c.runtime)
+	login, err := s.Auth.Runtime(c.runtime)
 	if err == nil && c.follows(login) {
 		s.applyLogin(c, login)
 	}
@@ -193,7 +193,7 @@ func (s *Service) markAbsent(c *client) {
 	}
 	c.away.Store(true)
 	since := time.Now()
-	grace := s.runtime.Progress(c.runtime).Grace(absenceGrace)
+	grace := s.Runtime.Progress(c.runtime).Grace(absenceGrace)
 	c.end = s.afterGrace(c.runtime, since, grace, func() { s.depart(c, since) })
 	for _, cons := range c.consumers {
 		cons.sender().pause()
@@ -216,7 +216,7 @@ func (s *Service) heard(c *client, runID string) {
 // checkPresence handles a request that was served after its client had left. No second report of that would come.
 func (s *Service) checkPresence(c *client) {
 	s.schedule(c.runtime, func() {
-		if s.runtime.Absent(c.runtime) && s.client(c.runtime) == c {
+		if s.Runtime.Absent(c.runtime) && s.client(c.runtime) == c {
 			s.markAbsent(c)
 		}
 	})
@@ -261,7 +261,7 @@ func (s *Service) Review() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for url, c := range s.clients {
-		if login, err := s.login(url); err == nil && c.follows(login) {
+		if login, err := s.Auth.Runtime(url); err == nil && c.follows(login) {
 			c.login.renew(login) // takes effect at once, however long the client's task queue is
 		}
 		s.schedule(url, func() { s.review(c) })
@@ -273,7 +273,7 @@ func (s *Service) Review() {
 func (c *client) follows(login *auth.Login) bool { return login.User() != nil || !c.away.Load() }
 
 func (s *Service) review(c *client) {
-	login, err := s.login(c.runtime)
+	login, err := s.Auth.Runtime(c.runtime)
 	forgotten := c.end != nil && !errors.Is(err, auth.ErrRevoked)
 	switch {
 	case s.client(c.runtime) != c:

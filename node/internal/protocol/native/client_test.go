@@ -2,6 +2,7 @@ package native
 
 import (
 	"encoding/json"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/pacing"
+	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/services"
@@ -30,16 +32,20 @@ type sent struct {
 	to, body string
 	number   uint64
 	again    bool
-	lost     func(error)
+	done     func(error)
 }
 
-func (p post) Send(to, _ string, value []byte, lost func(error)) {
-	head, body, _ := strings.Cut(string(value), "\n")
+var errLost = errors.New("session reset")
+
+func (p post) runtime() services.Runtime { return delivering{deliver: p.deliver} }
+
+func (p post) deliver(delivery services.Delivery) {
+	head, body, _ := strings.Cut(string(delivery.Value), "\n")
 	var d message.DestinationDelivery
 	if err := json.Unmarshal([]byte(head), &d); err != nil {
 		panic(err)
 	}
-	p <- sent{to, body, d.Delivery, d.Redelivered, lost}
+	p <- sent{delivery.To.String(), body, d.Delivery, d.Redelivered, delivery.Done}
 }
 
 // taken gives what was sent since, when nothing more comes.
@@ -58,7 +64,7 @@ func (p post) taken() (all []string) {
 
 func withPost(t *testing.T) (*Service, post) {
 	s, p := newService(t, &broker.Memory{}), make(post, 1000)
-	s.Runtime = p
+	s.Runtime = p.runtime()
 	return s, p
 }
 
@@ -120,17 +126,9 @@ func TestAwayForAMoment(t *testing.T) {
 	})
 }
 
-// ownRuntime passes for the runtime of a node, so that a test can replace what the node reports.
-type ownRuntime struct {
-	services.Runtime
-	sink
-}
-
-func asOwn(r Runtime) ownRuntime { return ownRuntime{Runtime: adapt(r)} }
-
 // longLink is a runtime whose clients have a round trip of 1.5 s, and a backlog until the given time.
 type longLink struct {
-	ownRuntime
+	services.Runtime
 	movingUntil time.Time
 }
 
@@ -149,7 +147,7 @@ func TestAConsumerOnASlowLinkKeepsItsMessages(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, p := withPost(t)
-			s.Runtime = longLink{asOwn(p), time.Now().Add(time.Hour)}
+			s.Runtime = longLink{p.runtime(), time.Now().Add(time.Hour)}
 			consume(t, s, me, "mine", "", "q", 1)
 			send(t, s, "q", "1")
 			expect(t, p.taken(), "mine 1")
@@ -167,7 +165,7 @@ func TestAConsumerOnASlowLinkKeepsItsMessages(t *testing.T) {
 
 // laggingNode is a runtime whose node is overloaded until the given time.
 type laggingNode struct {
-	ownRuntime
+	services.Runtime
 	until time.Time
 }
 
@@ -179,7 +177,7 @@ func TestGraceBeginsWhenTheNodeHasCaughtUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const overload = 22 * time.Second
 		s, p := withPost(t)
-		s.Runtime = laggingNode{asOwn(p), time.Now().Add(overload)}
+		s.Runtime = laggingNode{p.runtime(), time.Now().Add(overload)}
 		consume(t, s, me, "mine", "", "q", 1)
 		send(t, s, "q", "1")
 		expect(t, p.taken(), "mine 1")
@@ -205,7 +203,7 @@ func TestAnotherLife(t *testing.T) {
 		expect(t, p.taken(), "1 y")
 		consume(t, s, me, "2", "b", "old", 10)
 		expect(t, p.taken(), "2 x again")
-		before.lost(nil) // which says nothing of the new ones
+		before.done(errLost) // which says nothing of the new ones
 		send(t, s, "new", "z")
 		expect(t, p.taken(), "1 z")
 	})
@@ -218,7 +216,7 @@ func TestNumbersOfAForgottenConsumer(t *testing.T) {
 		consume(t, s, me, "1", "", "q", 1)
 		send(t, s, "q", "a", "b")
 		before := <-p
-		before.lost(nil)
+		before.done(errLost)
 		synctest.Wait()
 		consume(t, s, me, "1", "", "q", 1)
 		expect(t, p.taken(), "1 a again")
@@ -353,7 +351,7 @@ func TestAnotherNodeHoldsUpNothingHere(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &Service{Broker: b, Resolver: r, Runtime: sink{}}
+	s := &Service{Broker: b, Resolver: r, Runtime: sink{}, Auth: auth.New(nil, auth.Options{})}
 	away := make(chan uint64, 1)
 	s.Handle(from, []byte(`{"do":"send","at":"queue://b.example/away"}`), func(code uint64, _ message.DestinationAnswer) { away <- code })
 	if code := ask(t, s, from, message.DestinationRequest{Do: "send", At: "queue:///here"}); code != 200 {
@@ -365,7 +363,7 @@ func TestAnotherNodeHoldsUpNothingHere(t *testing.T) {
 
 // noticeCounter is a runtime in a node, all of whose clients are connected.
 type noticeCounter struct {
-	ownRuntime
+	services.Runtime
 	notices atomic.Int64
 }
 
@@ -375,14 +373,12 @@ func (n *noticeCounter) Recheck(address.Address) { n.notices.Add(1) }
 func TestARefusedRenewalIsFollowedByANotice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(t, &broker.Memory{})
-		node := &noticeCounter{ownRuntime: asOwn(sink{})}
+		node := &noticeCounter{Runtime: sink{}}
 		s.Runtime = node
 		renewal := message.DestinationRequest{Do: "consume", At: "queue:///q", To: from + "/1", Passive: true}
 		before := ask(t, s, from, renewal)
 		user := destinations.User{Name: "a", Keys: []string{me[strings.LastIndexByte(me, '/')+1:]}}
-		if err := s.Resolver.Configure("a.example", destinations.Config{Users: []destinations.User{user}}); err != nil {
-			t.Fatal(err)
-		}
+		configure(t, s, destinations.Config{Users: []destinations.User{user}})
 		after := ask(t, s, from, renewal)
 		s.Review() // finds no consumer
 		time.Sleep(recheckPause)
@@ -401,12 +397,19 @@ func TestReview(t *testing.T) {
 		user := func(name, id string, may bool) destinations.User {
 			return destinations.User{Name: name, Keys: []string{id[strings.LastIndexByte(id, '/')+1:]}, Rights: []destinations.Right{{Pattern: "#", Send: true, Consume: may}}}
 		}
-		if err := s.Resolver.Configure("a.example", destinations.Config{Users: []destinations.User{user("a", me, false), user("b", other, true)}}); err != nil {
-			t.Fatal(err)
-		}
+		configure(t, s, destinations.Config{Users: []destinations.User{user("a", me, false), user("b", other, true)}})
 		s.Review()
 		synctest.Wait()
 		send(t, s, "q", "a", "b")
 		expect(t, p.taken(), "2 a", "2 b")
 	})
+}
+
+func configure(t *testing.T, s *Service, c destinations.Config) {
+	t.Helper()
+	rules, err := auth.NewRules("a.example", c)
+	if err = errors.Join(err, s.Resolver.Configure("a.example", c)); err != nil {
+		t.Fatal(err)
+	}
+	s.Auth.Apply(rules)
 }

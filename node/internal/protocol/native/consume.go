@@ -227,7 +227,7 @@ func (r *request) chooseSender(cons *consumer, from destinations.Resolution, opt
 		cons.pace = newPace(cons, r.Concurrency)
 	}
 	options.RetriesAlone = cons.recalls
-	receipts := r.Receipts && r.service.runtime.Tracks() && cons.recalls && private
+	receipts := r.Receipts && cons.recalls && private
 	feeds := r.service.feedsOf(cons.at)
 	if cons.reading != nil || receipts && r.Socket != "" && feeds != nil && feeds.feeder.Reaches(r.runtime) {
 		cons.feed = newFeedSender(cons, feeds)

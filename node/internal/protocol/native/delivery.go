@@ -40,11 +40,6 @@ type transmission struct {
 func (s *sessionSender) transmit(t transmission, d *broker.Delivery) bool {
 	service := s.cons.service
 	body := d.Message.Body
-	if !service.runtime.Tracks() {
-		d.Seen()
-		s.postWhenStored(append(s.head(t, d), body...), false, s.Ended)
-		return true
-	}
 	if s.pull != nil && s.cons.transit.memory.Load() > pullTransit {
 		return false
 	}
@@ -103,8 +98,8 @@ func (s *sessionSender) postWhenStored(value []byte, lazy bool, done func(error)
 
 func (s *sessionSender) post(value []byte, lazy bool, done func(error)) {
 	cons := s.cons
-	cons.service.runtime.Deliver(services.Delivery{
-		To: cons.address, Spelling: cons.to, Lane: laneNames[cons.lane], Value: value, Lazy: lazy, Done: done,
+	cons.service.Runtime.Deliver(services.Delivery{
+		To: cons.address, Lane: laneNames[cons.lane], Value: value, Lazy: lazy, Done: done,
 	})
 }
 

@@ -36,7 +36,7 @@ func (e *clientExpiry) clock() int64 {
 }
 
 func (cons *consumer) roundTrip() time.Duration {
-	return cons.service.runtime.Progress(cons.client.runtime).RoundTrip
+	return cons.service.Runtime.Progress(cons.client.runtime).RoundTrip
 }
 
 // expire ends a delivery that the client has skipped.

@@ -121,8 +121,8 @@ func (x *feedStream) Post(p *feed.Packet, _ bool) {
 	if p.Path == feed.OverBulkLane {
 		lane = laneNames[s.lane]
 	}
-	s.service.runtime.Deliver(services.Delivery{
-		To: s.address, Spelling: s.to, Lane: lane, Value: p.EncodeItems(s.epoch), Lazy: p.Lazy, Done: p.Finish,
+	s.service.Runtime.Deliver(services.Delivery{
+		To: s.address, Lane: lane, Value: p.EncodeItems(s.epoch), Lazy: p.Lazy, Done: p.Finish,
 	})
 }
 

@@ -5,19 +5,15 @@ import (
 	"testing/synctest"
 
 	"github.com/hyroute/hyroute/node/broker"
+	"github.com/hyroute/hyroute/node/internal/services"
 	"github.com/hyroute/hyroute/runtime/message"
 )
-
-// laneLog is a runtime that reports the lane of each delivery.
-type laneLog chan string
-
-func (l laneLog) Send(_, lane string, _ []byte, _ func(error)) { l <- lane }
 
 // Lanes are ordered only within themselves, so in another lane the new deliveries could overtake the old ones.
 func TestAConsumerThatIsMadeAnewKeepsItsLane(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, log := newService(t, &broker.Memory{}), make(laneLog, 10)
-		s.Runtime = log
+		s, log := newService(t, &broker.Memory{}), make(chan string, 10)
+		s.Runtime = delivering{deliver: func(d services.Delivery) { log <- d.Lane }}
 		laneOf := func(name string) string {
 			consume(t, s, me, name, "", name, 1)
 			send(t, s, name, "job")

@@ -39,8 +39,8 @@ func takesPositions(r *request, from destinations.Resolution, scope *broker.Scop
 		return false
 	}
 	whole := scope != nil && !scope.Narrowed
-	refuses := destinations.RefusesWhenFull(s.Resolver, from.Name) // one that is catching up could refuse nobody
-	continues := r.Place != nil && !s.isMirror()                   // a reload may have changed the last two
+	refuses := s.Resolver.RefusesWhenFull(from.Name) // one that is catching up could refuse nobody
+	continues := r.Place != nil && !s.isMirror()     // a reload may have changed the last two
 	return whole && !refuses || continues
 }
 
@@ -50,7 +50,7 @@ func openReading(r *request, cons *consumer, from destinations.Resolution) error
 	subscription, err := r.service.Topics.Open(topics.Request{
 		Filter: from.Name, Pattern: from.Pattern, Consumer: r.To, User: user.ID(), Place: r.Place,
 		Creates:  r.service.Resolver.Allows(user, "createAddress", from.Destination),
-		Standing: auth.StandingOf(r.login),
+		Standing: r.login.Standing(),
 	})
 	if errors.Is(err, context.Canceled) {
 		return auth.ErrDraining
@@ -69,5 +69,5 @@ func (r *reading) collect(binding broker.Binding) (err error) {
 
 // belongsElsewhere reports whether a reload has made the subscription one that may refuse publishers. r may be nil.
 func (r *reading) belongsElsewhere() bool {
-	return r != nil && r.cons.service.isMirror() && destinations.RefusesWhenFull(r.cons.service.Resolver, r.filter)
+	return r != nil && r.cons.service.isMirror() && r.cons.service.Resolver.RefusesWhenFull(r.filter)
 }

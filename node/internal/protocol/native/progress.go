@@ -21,7 +21,7 @@ func (s *Service) afterSilence(client address.Address, length time.Duration, sil
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.timer = time.AfterFunc(length, func() {
-		if quiet := time.Since(s.runtime.Progress(client).MovedAt); quiet < length {
+		if quiet := time.Since(s.Runtime.Progress(client).MovedAt); quiet < length {
 			t.reset(length - quiet)
 		} else {
 			silent()
@@ -48,7 +48,7 @@ func (t *silenceTimer) stop() {
 // afterGrace runs task in a client's task queue when the client has been away for some time, not counting the time in
 // which the node was too busy to hear it or was connecting it.
 func (s *Service) afterGrace(client address.Address, since time.Time, length time.Duration, task func()) *lag.Timer {
-	late := s.runtime.Excuses().Extend(s.runtime.GraceExtension, lag.Runtime(client))
+	late := s.Runtime.Excuses().Extend(s.Runtime.GraceExtension, lag.Runtime(client))
 	grace := lag.Grace{Since: since, Length: length, Lag: late}
 	inTaskQueue := func(delay time.Duration, f func()) func() bool {
 		return time.AfterFunc(delay, func() { s.schedule(client, f) }).Stop

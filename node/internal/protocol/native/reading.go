@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/positions"
-	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/internal/feed"
 	"github.com/hyroute/hyroute/node/internal/topics"
@@ -67,7 +66,7 @@ func (r *reading) place(after uint64, retained bool) positions.Place {
 		return p
 	}
 	login := r.cons.client.login.Load()
-	r.standing = auth.StandingOf(login)
+	r.standing = login.Standing()
 	r.expires = login.Expires()
 	p.Ticket = r.subscription.Ticket(r.standing, r.expires, retained)
 	r.stopRenewal()
@@ -135,7 +134,7 @@ func (r *reading) update(force bool) {
 func (r *reading) needsTicket() bool {
 	login := r.cons.client.login.Load()
 	outlives := !r.expires.IsZero() && time.Until(r.expires) <= 0 && !login.Expires().Equal(r.expires)
-	return !r.void && (r.ticketDue.Load() || outlives || auth.StandingOf(login) != r.standing)
+	return !r.void && (r.ticketDue.Load() || outlives || login.Standing() != r.standing)
 }
 
 // noteProgress follows each grant. reached has the places that the client has passed since. r may be nil.
@@ -192,7 +191,7 @@ func (r *reading) canResume() bool { return r != nil && !r.void && r.hasTicket.L
 func (r *reading) leave(since time.Time) {
 	if r != nil && !r.void {
 		s := r.cons.service
-		r.absence = broker.Absence{Since: since, For: topics.Expiry(s.Resolver), Late: s.runtime.GraceExtension}
+		r.absence = broker.Absence{Since: since, For: topics.Expiry(s.Resolver), Late: s.Runtime.GraceExtension}
 		r.cursor.Leave()
 	}
 }

@@ -2,7 +2,6 @@ package native
 
 import (
 	"encoding/json"
-	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -97,29 +96,22 @@ func TestSendsArePipelinedAndDeduplicated(t *testing.T) {
 	})
 }
 
-// trackedPost leaves it to the test to complete each delivery, through sent.lost.
-type trackedPost struct{ post }
-
-func (p trackedPost) SendTracked(to, lane string, value []byte, done func(error)) {
-	p.Send(to, lane, value, done)
-}
-
 func TestFullNodeCanBeDrained(t *testing.T) {
 	for _, size := range []int{50 << 10, 5 << 20} {
 		synctest.Test(t, func(t *testing.T) {
 			memory, p := budget.New(8<<20), make(post, 1000)
 			s := newService(t, &broker.Memory{Budget: memory})
-			s.Budget, s.Runtime = memory, trackedPost{p}
+			s.Budget, s.Runtime = memory, p.runtime()
 			accepted, body := 0, strings.Repeat("x", size)
 			for (<-submit(t, s, message.DestinationRequest{Do: "send", At: "q"}, body)).Reason != "memory-limit" {
 				accepted++
 			}
 			consume(t, s, me, "lost", "", "q", 1)
-			(<-p).lost(errors.New("session reset"))
+			(<-p).done(errLost)
 			consume(t, s, me, "mine", "", "q", 0)
 			for range accepted {
 				d := <-p
-				d.lost(nil)
+				d.done(nil)
 				ask(t, s, from, message.DestinationRequest{Do: "accept", To: d.to, Delivery: d.number})
 			}
 			if left := memory.UsedBy(budget.Messages) + memory.UsedBy(budget.Buffers); left != 0 {

@@ -35,19 +35,18 @@ const (
 	maxWindow     = 4096
 )
 
-// Service serves requests. Broker, Resolver and Runtime must be set.
+// Service serves requests. Broker, Resolver, Runtime and Auth must be set.
 type Service struct {
 	Broker   broker.Broker
 	Resolver *destinations.Resolver
-	Runtime  Runtime
+	Runtime  services.Runtime
 	Logger   *slog.Logger
-	Auth     *auth.Authenticator // nil means the keys of the Resolver's users, with default limits
-	Budget   *budget.Budget      // for waiting requests and deliveries in transit; may be nil
-	Sessions Sessions            // nil if no MQTT server uses the Broker
-	Topics   topics.Source       // nil if no subscription gets positions
+	Auth     *auth.Authenticator
+	Budget   *budget.Budget // for waiting requests and deliveries in transit; may be nil
+	Sessions Sessions       // nil if no MQTT server uses the Broker
+	Topics   topics.Source  // nil if no subscription gets positions
 
-	runtime   services.Runtime // the Runtime, adapted
-	feeds     []*topicFeeds    // nil unless StartFeeds was called
+	feeds     []*topicFeeds // nil unless StartFeeds was called
 	notStored journal.Warning
 	listings  paging.Cache
 
@@ -55,7 +54,7 @@ type Service struct {
 	sends    deduplicator
 	lostJobs lostJobs
 	ids      *requestIDs // nil on a node without a journal
-	start    sync.Once   // sets runtime and ids
+	start    sync.Once   // sets ids
 	order    sendOrder
 	epoch    atomic.Uint64 // see runEpoch
 	mu       sync.Mutex
@@ -110,17 +109,8 @@ func (s *Service) Handle(from string, value []byte, reply func(code uint64, answ
 }
 
 func (s *Service) initialize() {
-	s.runtime = adapt(s.Runtime)
 	s.ids = recoverRequestIDs(s.Broker.Local().Admission())
 	s.listings.Budget = s.Budget
-}
-
-// login returns the login under which a runtime uses queues and topics.
-func (s *Service) login(runtime address.Address) (*auth.Login, error) {
-	if s.Auth == nil {
-		return auth.ForResolver(s.Resolver).Runtime(runtime)
-	}
-	return s.Auth.Runtime(runtime)
 }
 
 // request is a client's request while it is being served.
@@ -241,12 +231,12 @@ func (r *request) enqueue(queueName string, task func()) error {
 
 func (r *request) serve() {
 	var err error
-	if r.login, err = r.service.login(r.runtime); err != nil && r.Do != "leave" {
+	if r.login, err = r.service.Auth.Runtime(r.runtime); err != nil && r.Do != "leave" {
 		if r.releases() && r.Do != "flow" { // the client may not repeat it, and a parked consumer outlasts its login
 			r.release()
 		}
 		if errors.Is(err, auth.ErrLoginRequired) && !r.releases() {
-			auth.ReportRefusal(r.service.Auth, auth.Client{Protocol: destinations.Native}, r.At, audit.PermissionLogin)
+			r.service.Auth.ReportRefusal(auth.Client{Protocol: destinations.Native}, r.At, audit.PermissionLogin)
 		}
 		r.refuse(err)
 		return

@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
+	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/services"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -15,9 +17,18 @@ import (
 // The service with its real runtime and real clients is in cmd/hyroute; here is what a client may do to others.
 
 // sink is a runtime whose clients say nothing.
-type sink struct{}
+type sink struct{ services.NoNode }
 
-func (sink) Send(string, string, []byte, func(error)) {}
+func (sink) Deliver(services.Delivery)   {}
+func (sink) Absent(address.Address) bool { return false }
+
+// delivering is a sink that passes deliveries to a function.
+type delivering struct {
+	sink
+	deliver func(services.Delivery)
+}
+
+func (r delivering) Deliver(d services.Delivery) { r.deliver(d) }
 
 const me = "runtime://a.example/rfvkpp36xteyyalqn6cyrytg2yq5jqmk"
 
@@ -27,7 +38,7 @@ func newService(t *testing.T, b broker.Broker) *Service {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Service{Broker: b, Resolver: r, Runtime: sink{}}
+	return &Service{Broker: b, Resolver: r, Runtime: sink{}, Auth: auth.New(nil, auth.Options{})}
 }
 
 func ask(t *testing.T, s *Service, from string, q message.DestinationRequest) uint64 {

@@ -63,7 +63,7 @@ func wander(t *testing.T, seed uint64) {
 			}
 		case k == 11:
 			if len(has[to]) > 0 {
-				has[to][0].lost(nil)
+				has[to][0].done(errLost)
 			}
 		case k == 12:
 			at := uint64(0)

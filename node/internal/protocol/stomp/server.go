@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"github.com/hyroute/hyroute/internal/stompheader"
 	"log/slog"
 	"net"
 	"os"
@@ -14,6 +13,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/stompheader"
 
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
@@ -36,7 +37,7 @@ const (
 	maxQueuedOutput  = 1024             // queued output items at which reading from the client pauses
 )
 
-// Server serves STOMP clients. Broker and Resolver must be set.
+// Server serves STOMP clients. Broker, Resolver and Auth must be set.
 type Server struct {
 	Broker   broker.Broker
 	Resolver *destinations.Resolver
@@ -45,9 +46,9 @@ type Server struct {
 	Patience time.Duration // how long a SEND waits for room in a full queue before it is refused; default 10 s
 	Limits   Limits        // zero: 128 headers of 128 KiB, bodies of limits.messageSize or 16 MiB
 
-	Auth   *auth.Authenticator // nil: the Resolver's users, with default limits
-	Budget *budget.Budget      // nil: unlimited
-	Drops  *drops.Counter      // nil: dropped messages are not reported
+	Auth   *auth.Authenticator
+	Budget *budget.Budget // nil: unlimited
+	Drops  *drops.Counter // nil: dropped messages are not reported
 
 	notStored journal.Warning
 	ignored   atomic.Pointer[sync.Map] // the headers that ignoreHeader has logged
@@ -235,11 +236,7 @@ func (c *connection) connect(f *Frame) error {
 }
 
 func (c *connection) authenticate(f *Frame) (err error) {
-	authenticator := c.server.Auth
-	if authenticator == nil {
-		authenticator = auth.ForResolver(c.server.Resolver)
-	}
-	c.login, err = authenticator.Login(auth.Credentials{
+	c.login, err = c.server.Auth.Login(auth.Credentials{
 		Protocol: destinations.STOMP, Remote: c.remote, Name: f.Value("login"), Password: f.Value("passcode"),
 	})
 	return err

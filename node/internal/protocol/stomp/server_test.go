@@ -2,12 +2,13 @@ package stomp
 
 import (
 	"fmt"
-	"github.com/hyroute/hyroute/internal/stompheader"
 	"io"
 	"net"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/stompheader"
 
 	"golang.org/x/crypto/bcrypt"
 
@@ -27,6 +28,7 @@ func serve(t *testing.T, s *Server, config string) string {
 	if s.Broker == nil {
 		s.Broker = &broker.Memory{}
 	}
+	s.Auth = protocoltest.Authenticator(t, c)
 	if s.Resolver, err = destinations.New("a.example", c, s.Broker); err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,6 @@ package stomp
 import (
 	"errors"
 	"fmt"
-	"github.com/hyroute/hyroute/internal/stompheader"
 	"io"
 	"net"
 	"strings"
@@ -12,10 +11,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/stompheader"
+
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
+	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/tests/protocoltest"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -126,7 +129,7 @@ func TestManySendersWaitForRoom(t *testing.T) {
 		if err := b.Create(broker.Address{Destination: d, Settings: broker.Settings{Messages: 1}}); err != nil {
 			t.Fatal(err)
 		}
-		s := &Server{Broker: b, Resolver: resolver}
+		s := &Server{Broker: b, Resolver: resolver, Auth: auth.New(nil, auth.Options{})}
 		const senders = 10
 		answers := make(chan string, senders+1)
 		send := func() {
@@ -181,6 +184,7 @@ func TestEndWhileWaitingForRoom(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		s.Auth = protocoltest.Authenticator(t, config)
 		if s.Resolver, err = destinations.New("a.example", config, s.Broker); err != nil {
 			t.Fatal(err)
 		}

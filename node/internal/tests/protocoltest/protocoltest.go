@@ -116,3 +116,10 @@ func (n *Node) Token(user, pattern string, ttl time.Duration) string {
 	testbed.Check(n.t, err)
 	return token
 }
+
+// Authenticator returns one that admits the users of a configuration.
+func Authenticator(t *testing.T, c destinations.Config) *auth.Authenticator {
+	rules, err := auth.NewRules(domain, c)
+	testbed.Check(t, err)
+	return auth.New(rules, auth.Options{})
+}
