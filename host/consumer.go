@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/hyroute/hyroute/host/internal/queues"
-	"github.com/hyroute/hyroute/internal/observer"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -30,7 +29,7 @@ func (d destination) consume(
 	handle := func(head *message.DestinationDelivery, body []byte) error {
 		return handler(d.runtime.delivered(head, body))
 	}
-	c, err := d.runtime.layers.queues.Consume(ctx, d.name, handle, queues.Options(o), observer.Wanted(ctx))
+	c, err := d.runtime.layers.queues.Consume(ctx, d.name, handle, queues.Options(o))
 	if err != nil {
 		return nil, publicError(err)
 	}

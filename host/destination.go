@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hyroute/hyroute/host/internal/cborvalue"
+	"github.com/hyroute/hyroute/internal/hostopts"
 	"github.com/hyroute/hyroute/internal/sendbatch"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -90,6 +91,9 @@ type ConsumeOptions struct {
 	Concurrency int
 	// Selector limits the consumer to matching messages, in JMS syntax: "region = 'eu' AND total > 100".
 	Selector string
+
+	// Internal is for this module's own packages. Leave it zero.
+	Internal hostopts.Access
 }
 
 // A Queue is a queue on the node: each message goes to one consumer (docs/destinations.md).

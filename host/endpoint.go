@@ -47,7 +47,7 @@ func newEndpoint(r *Runtime, a address.Address) *Endpoint {
 	e.address.Store(&a)
 	e.mailbox.ready = make(chan struct{}, 1)
 	e.mailbox.senders = &r.workers.senders
-	if !r.options.inNode {
+	if r.options.Internal.Node == nil {
 		e.mailbox.holdUp = &layer.HoldUpMonitor{After: afterFunc, Blocker: e.mailbox.blocker, Warn: e.warnOfHoldUp}
 	}
 	e.receiver.worker = worker{mailbox: &e.mailbox, manual: true}

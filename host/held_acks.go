@@ -16,7 +16,7 @@ const maxHeldRequest = 16 << 10
 // acknowledgements.
 func (e *Endpoint) holdsAck(m *Message) bool {
 	small := len(m.content.Body) <= maxHeldRequest
-	return m.WantsReply() && !m.replied.Load() && small && !e.runtime.options.inNode
+	return m.WantsReply() && !m.replied.Load() && small && e.runtime.options.Internal.Node == nil
 }
 
 // heldAcks keeps back the acknowledgements of requests whose listeners have begun, so that one frame carries both the

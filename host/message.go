@@ -147,11 +147,11 @@ func (m *Message) Reply(value any) *Sent { return m.ReplyCode(200, value) }
 // ReplyCode is Reply with a status. With 400 or above, the request fails. Below 200 the response is provisional: the
 // sender gets it and keeps waiting.
 func (m *Message) ReplyCode(code uint64, value any) *Sent {
-	return m.reply(code, Draft{Value: value})
+	return m.ReplyDraft(code, Draft{Value: value})
 }
 
-// reply posts d as a response to the message, whose addresses it takes.
-func (m *Message) reply(code uint64, d Draft) *Sent {
+// ReplyDraft is ReplyCode for this module's own packages, which need the options of a Draft. It sets the addresses.
+func (m *Message) ReplyDraft(code uint64, d Draft) *Sent {
 	d.From = m.To
 	d.To = m.From
 	if !m.content.Request {

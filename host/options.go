@@ -12,7 +12,7 @@ import (
 	"github.com/pion/transport/v5"
 
 	"github.com/hyroute/hyroute/identity"
-	"github.com/hyroute/hyroute/internal/icecheck"
+	"github.com/hyroute/hyroute/internal/hostopts"
 	"github.com/hyroute/hyroute/internal/machine"
 	"github.com/hyroute/hyroute/p2p"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -88,11 +88,11 @@ type Options struct {
 	// Clock returns the current time. nil: time.Now.
 	Clock func() time.Time
 
+	// Internal is for this module's own packages. Leave it zero.
+	Internal hostopts.Connect
+
 	// open, if set, creates the core. Tests use it to supply their own.
 	open func(engine.Config) (machine.Machine, []engine.Effect, error)
-
-	inNode     bool                    // the runtime is part of a node
-	receiveICE func([]icecheck.Server) // gets the ICE servers that the node names; may be nil
 }
 
 // newCore starts a new core, and returns it with its initial effects.

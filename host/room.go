@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hyroute/hyroute/host/internal/rooms"
-	"github.com/hyroute/hyroute/internal/observer"
+	"github.com/hyroute/hyroute/internal/hostopts"
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/runtime/jsontext"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -36,6 +36,9 @@ type JoinOptions struct {
 	Timeout time.Duration
 	// HostEvents adds *HostChanged to the room's events.
 	HostEvents bool
+
+	// Internal is for this module's own packages. Leave it zero.
+	Internal hostopts.Access
 }
 
 // Latest wraps a value for Room.Broadcast or Room.Send. The value replaces undelivered values that have the same key
@@ -81,7 +84,7 @@ func (r *Runtime) Join(ctx context.Context, name string, o JoinOptions) (*Room, 
 	}
 	options := rooms.Options{
 		State: state, DirectLimit: directLimit, Secret: o.Secret, Timeout: o.Timeout, HostEvents: o.HostEvents,
-		Observe: observer.Wanted(ctx),
+		Observe: o.Internal.Observe,
 	}
 	m, err := r.layers.rooms.Join(ctx, name, options)
 	if err != nil {

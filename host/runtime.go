@@ -17,9 +17,6 @@ import (
 
 	"github.com/hyroute/hyroute/host/internal/streams"
 	"github.com/hyroute/hyroute/identity"
-	"github.com/hyroute/hyroute/internal/firstdial"
-	"github.com/hyroute/hyroute/internal/icecheck"
-	"github.com/hyroute/hyroute/internal/serving"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -80,12 +77,9 @@ func Connect(ctx context.Context, nodeURL string, o Options) (*Runtime, error) {
 	if o.Clock == nil {
 		o.Clock = time.Now
 	}
-	if hooks := serving.From(ctx); hooks != nil {
-		o.inNode = true
-		core := &serverCore{hooks: hooks}
-		o.open = core.open
+	if hooks := o.Internal.Node; hooks != nil {
+		o.open = (&serverCore{hooks: hooks}).open
 	}
-	o.receiveICE = icecheck.Receiver(ctx)
 	givenDomain := o.Domain
 	storage, previous, err := o.openStore()
 	if err != nil {
@@ -147,8 +141,12 @@ func Connect(ctx context.Context, nodeURL string, o Options) (*Runtime, error) {
 func findDomain(
 	ctx context.Context, u *url.URL, urls string, o *Options,
 ) (socket *stubs.Socket, domain string, dialErr, err error) {
-	attempt, cancel := firstdial.Context(ctx)
-	defer cancel()
+	attempt := ctx
+	if limit := o.Internal.FirstDial; limit > 0 {
+		var cancel context.CancelFunc
+		attempt, cancel = context.WithTimeout(ctx, limit)
+		defer cancel()
+	}
 	socket, err = stubs.Dial(attempt, urls, o.Dial)
 	switch {
 	case err == nil:

@@ -1,7 +1,6 @@
 package host
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -45,6 +44,9 @@ type Draft struct {
 	AnswerWithin time.Duration
 	// Progress is called with each provisional response (a code below 200), in order, before Ask returns.
 	Progress func(*Message)
+
+	// Internal is for this module's own packages. Leave it zero.
+	Internal delivery.Options
 }
 
 // A Receipt is the outcome of a successful send.
@@ -299,7 +301,7 @@ func (r *Runtime) post(d Draft, kind func(*message.Content, *posted)) *Sent {
 		return p.notPosted(&Error{Code: Closed, To: d.To})
 	}
 	var own, ok bool
-	if o, _ := d.Value.(delivery.Options); o.More {
+	if d.Internal.More {
 		ok = r.inbox.putDeferred(postInput{p})
 	} else {
 		own, ok = r.inbox.putOrRun(postInput{p})
@@ -316,17 +318,11 @@ func (r *Runtime) post(d Draft, kind func(*message.Content, *posted)) *Sent {
 // write validates a draft, and fills in p's content and its event for the core.
 func (r *Runtime) write(d Draft, p *posted, kind func(*message.Content, *posted)) error {
 	e := &p.event
-	if o, ok := d.Value.(delivery.Options); ok {
-		d.Value = o.Value
-		e.Lazy = o.Lazy
-		e.Sliding = o.Sliding
-		p.left = o.Left
-		d.Lane = cmp.Or(o.Lane, d.Lane)
-		e.From = o.From
-		e.To = o.To
-		if o.Done != nil {
-			p.watcher = &postWatcher{settled: o.Done}
-		}
+	o := &d.Internal
+	e.Lazy, e.Sliding, e.From, e.To = o.Lazy, o.Sliding, o.From, o.To
+	p.left = o.Left
+	if o.Done != nil {
+		p.watcher = &postWatcher{settled: o.Done}
 	}
 	if d.Deadline < 0 || d.AnswerWithin < 0 {
 		return badOption("Deadline and AnswerWithin must not be negative, got %v and %v", d.Deadline, d.AnswerWithin)

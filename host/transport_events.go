@@ -184,7 +184,7 @@ func (t *transports) useICEServers(stub uint64, servers []ICEServer) {
 
 // reportICEServers passes the servers to the command that checks them.
 func (t *transports) reportICEServers(servers []ICEServer) {
-	receive := t.loop.runtime.options.receiveICE
+	receive := t.loop.runtime.options.Internal.ReceiveICE
 	if receive == nil {
 		return
 	}

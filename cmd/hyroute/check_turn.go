@@ -67,14 +67,14 @@ func (call *checkTURNCall) run(ctx context.Context, out io.Writer) error {
 // check stays connected to the node while it tries the servers, because the node's own TURN server requires that.
 func (call *checkTURNCall) check(ctx context.Context) ([][]icecheck.Result, error) {
 	lists := make(chan []icecheck.Server, 1)
-	receive := func(servers []icecheck.Server) {
+	call.conn.internal.ReceiveICE = func(servers []icecheck.Server) {
 		select {
 		case lists <- servers:
 		default:
 		}
 	}
 	call.conn.relayOnly = true
-	r, _, left, err := call.conn.connectWithin(icecheck.WithReceiver(ctx, receive), call.timeout, nil)
+	r, _, left, err := call.conn.connectWithin(ctx, call.timeout, nil)
 	if err != nil {
 		return nil, err
 	}

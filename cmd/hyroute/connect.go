@@ -13,7 +13,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/identity"
-	"github.com/hyroute/hyroute/internal/firstdial"
+	"github.com/hyroute/hyroute/internal/hostopts"
 	"github.com/hyroute/hyroute/internal/pemfile"
 	"github.com/hyroute/hyroute/internal/textfile"
 	"github.com/hyroute/hyroute/stubs"
@@ -30,6 +30,8 @@ type connection struct {
 	relayOnly, loopback, syncStore         bool
 	nodes, pins                            map[string]string
 	stderr                                 func() io.Writer
+
+	internal hostopts.Connect
 }
 
 func nodeFlag(c *cobra.Command, node *string) {
@@ -70,6 +72,7 @@ func (conn *connection) connect(
 		Name: conn.name, Domain: conn.domain, NoDirect: conn.relayOnly, Loopback: conn.loopback, Listener: listener,
 		Nodes: conn.nodes,
 		Store: conn.store, SyncStore: conn.syncStore, Encryption: host.Encryption(conn.encryption), Pins: conn.pins,
+		Internal: conn.internal,
 	}
 	if err := conn.login.apply(&options); err != nil {
 		return nil, nil, err
@@ -128,7 +131,9 @@ func (conn *connection) connectWithin(
 ) (r *host.Runtime, closeTrace func() error, left time.Duration, err error) {
 	limit := max(timeout/2, minFirstDial)
 	start := time.Now()
-	r, closeTrace, err = conn.connect(firstdial.WithLimit(ctx, limit), listener)
+	limited := *conn
+	limited.internal.FirstDial = limit
+	r, closeTrace, err = limited.connect(ctx, listener)
 	if time.Since(start) < limit {
 		return r, closeTrace, timeout, err
 	}

@@ -2,9 +2,8 @@ package delivery
 
 import "github.com/hyroute/hyroute/runtime/address"
 
-// Options can be used as the Value of a host.Draft or of a reply. They wrap the actual value.
+// Options is the type of host.Draft.Internal.
 type Options struct {
-	Value any
 	// Lazy says that nobody waits for the outcome, so the acknowledgement may be piggybacked on other traffic, and
 	// delayed by up to 250 ms.
 	Lazy bool
@@ -15,8 +14,6 @@ type Options struct {
 	More bool
 	// From and To, unless both are zero, are the draft's addresses, already parsed.
 	From, To address.Address
-	// Lane replaces the draft's lane. It is for replies, which have no draft.
-	Lane string
 	// Left, if set, is called on the runtime's loop whenever a part of the message is first sent in a session. whole
 	// is true for the last part.
 	Left func(whole bool)

@@ -1,7 +1,5 @@
 package serving
 
-import "context"
-
 // Estimates of memory, in bytes.
 const (
 	// SessionCost covers one session, with its share of the peer's paths.
@@ -20,17 +18,4 @@ type Hooks struct {
 	Excess func() int
 	// Presence, if set, learns of every peer that leaves or returns. host.Runtime.Events may skip some.
 	Presence func(peer string, live bool)
-}
-
-type hooksKey struct{}
-
-// With returns a context for host.Connect. The runtime must dial its node within the process.
-func With(ctx context.Context, hooks Hooks) context.Context {
-	return context.WithValue(ctx, hooksKey{}, &hooks)
-}
-
-// From returns the hooks of a context, or nil.
-func From(ctx context.Context) *Hooks {
-	hooks, _ := ctx.Value(hooksKey{}).(*Hooks)
-	return hooks
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/delivery"
-	"github.com/hyroute/hyroute/internal/serving"
 	"github.com/hyroute/hyroute/internal/sleep"
 	"github.com/hyroute/hyroute/node"
 	"github.com/hyroute/hyroute/node/internal/protocol/native"
@@ -61,7 +60,8 @@ func connectNative(
 	}
 	hooks := sessioncost.Hooks(s.Budget, slices.Concat(native.Lanes(), rooms.Lanes())...)
 	hooks.Presence = n.service.Present
-	r, err := host.Connect(serving.With(ctx, hooks), "ws://"+pipeHost+"/ws", options)
+	options.Internal.Node = &hooks
+	r, err := host.Connect(ctx, "ws://"+pipeHost+"/ws", options)
 	if err != nil {
 		return nil, fmt.Errorf("start the queue service: %w", err)
 	}
@@ -106,7 +106,7 @@ func (n *nativeService) handle(m *host.Message) {
 	n.service.Handle(m.From, m.Bytes(), func(code uint64, a message.DestinationAnswer) {
 		if m.WantsReply() {
 			renewal := a.Lease != 0 // compat(0.6.0): one lazy acknowledgement covers the polls of several consumers
-			m.ReplyCode(code, delivery.Options{Value: a, Sliding: true, Lazy: renewal})
+			m.ReplyDraft(code, host.Draft{Value: a, Internal: delivery.Options{Sliding: true, Lazy: renewal}})
 		}
 	})
 }
@@ -120,8 +120,8 @@ func (n *nativeService) close() {
 
 // Deliver implements services.Runtime.
 func (n *nativeService) Deliver(d services.Delivery) {
-	options := delivery.Options{Value: d.Value, Sliding: true, Lazy: d.Lazy, From: n.from, To: d.To, Done: d.Done}
-	n.runtime.Post(host.Draft{Lane: d.Lane, Value: options, Deadline: deliveryTimeout})
+	options := delivery.Options{Sliding: true, Lazy: d.Lazy, From: n.from, To: d.To, Done: d.Done}
+	n.runtime.Post(host.Draft{Lane: d.Lane, Value: d.Value, Deadline: deliveryTimeout, Internal: options})
 }
 
 // Absent reports whether a client of this domain has no socket. Others may be reached through their own node.

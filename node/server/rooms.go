@@ -8,7 +8,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/identity"
-	"github.com/hyroute/hyroute/internal/serving"
+	"github.com/hyroute/hyroute/internal/hostopts"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/protocol/native"
 	"github.com/hyroute/hyroute/node/internal/rooms"
@@ -70,8 +70,9 @@ func (n *nodeRooms) start(ctx context.Context, s *Server) error {
 	}
 	hooks := sessioncost.Hooks(s.services.Budget, slices.Concat(native.Lanes(), rooms.Lanes())...)
 	hooks.Presence = s.services.topics.service.Present
-	r, err := host.Connect(serving.With(ctx, hooks), "ws://"+pipeHost+"/ws", host.Options{
+	r, err := host.Connect(ctx, "ws://"+pipeHost+"/ws", host.Options{
 		Domain: s.config.Domain, Key: n.key, Dial: s.pipe.dial, NoDirect: true,
+		Internal: hostopts.Connect{Node: &hooks},
 	})
 	if err != nil {
 		return fmt.Errorf("start the room service: %w", err)

@@ -186,7 +186,7 @@ func (a *answers) consume() (*Consumer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return a.client.Consume(a.client.consuming, queue, a.receive, Options{}, false)
+	return a.client.Consume(a.client.consuming, queue, a.receive, Options{})
 }
 
 func (a *answers) name() string {

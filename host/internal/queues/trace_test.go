@@ -43,7 +43,7 @@ func (a *application) call(ctx context.Context, name string, with layertest.Fiel
 			}
 		}
 		o := Options{Durable: with.Text("durable"), Selector: with.Text("selector"), Concurrency: with.Int("concurrency")}
-		c, err := a.client.Consume(ctx, at, a.handle, o, false)
+		c, err := a.client.Consume(ctx, at, a.handle, o)
 		a.consumer.Store(c)
 		return nil, err
 	case "finish":

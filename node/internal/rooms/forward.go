@@ -21,7 +21,7 @@ const (
 // then answers with the redirect. After any failure the member repeats the join itself, and so gets the service's own
 // refusal.
 func (c *coordinator) forwardJoin(m *host.Message, room string, redirect roomwire.Answer) {
-	reply := func() { m.Reply(delivery.Options{Value: redirect, Sliding: true}) }
+	reply := func() { m.ReplyDraft(200, host.Draft{Value: redirect, Internal: delivery.Options{Sliding: true}}) }
 	if c.forwards.Add(1) > maxForwards {
 		c.forwards.Add(-1)
 		reply()

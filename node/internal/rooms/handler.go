@@ -75,5 +75,5 @@ func (o outcome) reply(to *host.Message) {
 		refuse(to, o.err)
 		return
 	}
-	to.Reply(delivery.Options{Value: o.answer, Lazy: o.stays, Sliding: true})
+	to.ReplyDraft(200, host.Draft{Value: o.answer, Internal: delivery.Options{Lazy: o.stays, Sliding: true}})
 }

@@ -103,11 +103,12 @@ func (f *logFeed) Release(size int) { f.stream.pusher.service.release(f.stream.r
 // Post implements feed.Source. The client's session acknowledges a packet only when it is applied.
 func (f *logFeed) Post(p *feed.Packet, more bool) {
 	x := f.stream
-	options := delivery.Options{Value: p.EncodeItems(x.reader), Lazy: p.Lazy, Sliding: true, More: more, Done: p.Finish}
+	draft := host.Draft{From: x.from, To: f.to, Value: p.EncodeItems(x.reader)}
+	draft.Internal = delivery.Options{Lazy: p.Lazy, Sliding: true, More: more, Done: p.Finish}
 	if p.Path == feed.OverBulkLane {
-		options.Lane = roomwire.LogLane
+		draft.Lane = roomwire.LogLane
 	}
-	x.pusher.runtime.Post(host.Draft{From: x.from, To: f.to, Value: options})
+	x.pusher.runtime.Post(draft)
 }
 
 // Arrived implements feed.Source.

@@ -2,7 +2,6 @@ package rooms
 
 import (
 	"github.com/hyroute/hyroute/host"
-	"github.com/hyroute/hyroute/internal/delivery"
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/runtime/address"
 )
@@ -133,7 +132,9 @@ func (x *logStream) post(page storedPage, continues bool) {
 		page.Next = page.Push + 1
 	}
 	value := roomwire.EncodeLogMessage(page.LogAnswer, page.payload)
-	options := delivery.Options{Value: value, Sliding: true, Lane: laneOf(len(value))}
+	draft := host.Draft{From: x.from, To: x.request.Sender, Value: value, Lane: laneOf(len(value))}
+	options := &draft.Internal
+	options.Sliding = true
 	options.Left, options.Done = x.track(len(value), page.held)
 	x.pusher.update(x, func() {
 		x.next++
@@ -146,9 +147,9 @@ func (x *logStream) post(page storedPage, continues bool) {
 	})
 	if call := x.call; call != nil {
 		x.call = nil
-		call.message.Reply(options)
+		call.message.ReplyDraft(200, draft)
 	} else {
-		x.pusher.runtime.Post(host.Draft{From: x.from, To: x.request.Sender, Value: options})
+		x.pusher.runtime.Post(draft)
 	}
 }
 

@@ -241,9 +241,9 @@ func (f *memberFeed) Post(p *feed.Packet, more bool) {
 	if m.sleeps {
 		timeout += lag.MaxExcuse
 	}
-	draft := host.Draft{To: m.id, Deadline: timeout, AnswerWithin: timeout}
-	draft.Value = delivery.Options{
-		Value: data, Lazy: p.Lazy, Sliding: !m.sleeps, More: more, From: feeder.from, To: m.endpoint, Done: p.Finish,
+	draft := host.Draft{To: m.id, Value: data, Deadline: timeout, AnswerWithin: timeout}
+	draft.Internal = delivery.Options{
+		Lazy: p.Lazy, Sliding: !m.sleeps, More: more, From: feeder.from, To: m.endpoint, Done: p.Finish,
 	}
 	if p.Path == feed.OverBulkLane {
 		draft.Lane = bulkFeedLane

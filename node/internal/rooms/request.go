@@ -100,5 +100,5 @@ func classify(err error) (status uint64, reason string) {
 // refuse answers a request with the refusal for err.
 func refuse(m *host.Message, err error) *host.Sent {
 	status, answer := refusalOf(err)
-	return m.ReplyCode(status, delivery.Options{Value: answer, Sliding: true})
+	return m.ReplyDraft(status, host.Draft{Value: answer, Internal: delivery.Options{Sliding: true}})
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/identity"
-	"github.com/hyroute/hyroute/internal/serving"
+	"github.com/hyroute/hyroute/internal/hostopts"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/internal/protocol/native"
 	"github.com/hyroute/hyroute/node/internal/sessioncost"
@@ -54,8 +54,9 @@ func connectSender(ctx context.Context, o Options, login *auth.Login) (*sender, 
 	own := url.String() + sendPath
 	s := &sender{withdraw: login.Delegate(url)}
 	hooks := sessioncost.Hooks(o.Budget)
-	s.runtime, err = host.Connect(serving.With(ctx, hooks), o.NodeURL, host.Options{
+	s.runtime, err = host.Connect(ctx, o.NodeURL, host.Options{
 		Name: own, Key: key, Domain: o.Domain, Dial: o.Dial, NoDirect: true, Policy: fmt.Sprintf(refuseInput, own),
+		Internal: hostopts.Connect{Node: &hooks},
 	})
 	if err != nil {
 		s.withdraw()

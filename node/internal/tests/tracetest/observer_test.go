@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
-	"github.com/hyroute/hyroute/internal/observer"
+	"github.com/hyroute/hyroute/internal/hostopts"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
@@ -54,7 +54,7 @@ func playSenders(t *testing.T, seed uint64, observed bool) (outcomes []string, s
 		case draw < 3:
 			pattern := pick(name, "jobs.*")
 			if observed {
-				must(watcher.Topic(pattern).Subscribe(observer.With(ctx), stall))
+				must(watcher.Topic(pattern).Subscribe(ctx, stall, observing))
 			}
 		case draw < 4:
 			_, err := subscriber.Topic(name).Subscribe(ctx, count)
@@ -102,13 +102,15 @@ func TestObserversChangeNothingForSenders(t *testing.T) {
 	}
 }
 
+var observing = host.ConsumeOptions{Internal: hostopts.Access{Observe: true}}
+
 func TestOnlyPlainSubscriptionsObserve(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		me := bubble.Start(t, server.Config{}).Connect(host.Options{})
-		ctx := observer.With(t.Context())
+		ctx := t.Context()
 		ignore := func(*host.Delivered) error { return nil }
-		_, queueErr := me.Queue("jobs").Consume(ctx, ignore)
-		_, durableErr := me.Topic("news").Subscribe(ctx, ignore, host.ConsumeOptions{Durable: "kept"})
+		_, queueErr := me.Queue("jobs").Consume(ctx, ignore, observing)
+		_, durableErr := me.Topic("news").Subscribe(ctx, ignore, host.ConsumeOptions{Durable: "kept", Internal: observing.Internal})
 		if queueErr == nil || durableErr == nil {
 			t.Error(queueErr, durableErr)
 		}
