@@ -9,8 +9,8 @@ import (
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/machine"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
+	"github.com/hyroute/hyroute/internal/testbed/wasmtest"
 	"github.com/hyroute/hyroute/runtime/engine"
-	source "github.com/hyroute/hyroute/wasm/internal/module"
 )
 
 // cache keeps the compiled module for all tests of one run.
@@ -33,34 +33,35 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-var build = sync.OnceValues(func() ([]byte, error) {
-	wasm, _, err := source.Build()
-	if err != nil {
-		return nil, err
-	}
+var compiled sync.Once
+
+// compile fills the cache.
+func compile(wasm []byte) error {
 	// Compiling takes long under the race detector, and no test waits for it that way.
 	key, err := identity.New()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	runtime, err := key.RuntimeURL(testDomain)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	m, _, err := machine.Module(wasm, engine.Config{Runtime: runtime, Wall: 1, Seed: 1}, machine.Options{CacheDir: cache})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return wasm, m.Close()
-})
+	return m.Close()
+}
 
 // module is hyroute.wasm, built once for all tests.
 func module(t *testing.T) []byte {
 	t.Helper()
 	tier.Integration(t)
-	b, err := build()
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := wasmtest.Module(t)
+	compiled.Do(func() {
+		if err := compile(b); err != nil {
+			t.Fatal(err)
+		}
+	})
 	return b
 }

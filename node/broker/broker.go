@@ -41,7 +41,7 @@ type Broker interface {
 	// SendAll sends each message to its To address. After an error no message was sent, except for those already
 	// forwarded to other nodes.
 	SendAll(messages []*Message) error
-	// Commit performs all of a batch, or none of it, and lets a caller have many in flight while the broker stores them.
+	// Commit performs all of a batch, or none of it, and lets a caller have many in flight while they are stored.
 	// Batches take effect, and report success, in call order; a refusal may be reported ahead of earlier ones. done is
 	// called exactly once, with no broker lock held, possibly before Commit returns. It must not block.
 	Commit(batch Batch, done func(error))

@@ -14,7 +14,7 @@ func loseFirstOfGroup(t *testing.T) (Queue, Claim) {
 	q, _ := b.Queue(at)
 	lost, _ := q.Consume(got, ConsumerOptions{})
 	lost.Grant(1)
-	claim := ClaimOf(got.next(t, "1"))
+	claim := got.next(t, "1").Claim()
 	lost.Close()
 	return q, claim
 }

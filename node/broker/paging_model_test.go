@@ -155,7 +155,7 @@ func (w *twin) inspect() {
 	case 0:
 		w.see(describe(w.source().Browse()...))
 	case 1:
-		w.must(BrowsePages(w.source(), w.selector(), 1+r.IntN(5), func(page []*Message) error {
+		w.must(w.source().BrowsePages(w.selector(), 1+r.IntN(5), func(page []*Message) error {
 			w.see(describe(page...))
 			return nil
 		}))
@@ -212,7 +212,7 @@ func (w *twin) seeFigures() {
 		if err != nil {
 			continue
 		}
-		q := findQueue(w, QueueName{At: queueAt(name)})
+		q := w.findQueue(QueueName{At: queueAt(name)})
 		held := 0
 		for _, holder := range in.Holders {
 			held += holder.Held

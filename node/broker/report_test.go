@@ -70,7 +70,7 @@ func TestASubscriptionNamesTheQueueThatHasItsDeadLetters(t *testing.T) {
 func TestListingSubscriptionsLeavesTheBrokerUnlocked(t *testing.T) {
 	f := newFixture(t, Settings{})
 	f.subscribe("busy", "a")
-	q := findQueue(f.Memory, QueueName{Subscription: ID{Name: "busy"}})
+	q := f.findQueue(QueueName{Subscription: ID{Name: "busy"}})
 	q.mu.Lock()
 	listed := make(chan []SubscriptionState)
 	go func() { listed <- f.Subscriptions() }()

@@ -66,7 +66,7 @@ func (f fixedUser) User() *User { return f.user }
 
 func TestWildcardIsNarrowedOnlyWhereThatIsEnforced(t *testing.T) {
 	const config = "auth: {anonymous: false}\npeers: {b.example: {}}"
-	r, b, err := configure(t, config)
+	r, _, err := configure(t, config)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,15 +5,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/hyroute/hyroute/node/broker"
 )
 
 func TestASingleNodeRecordsItsClockAndSurvivesADamagedRecord(t *testing.T) {
 	const ignored = "ignoring the record of clock steps"
 	dir := t.TempDir()
 	n := start(t, "", withData(dir))
-	if broker.AdmissionOf(n.owner.current.Load().broker).Clock == nil {
+	if n.owner.current.Load().broker.Local().Admission().Clock == nil {
 		t.Error("the broker has no clock")
 	}
 	n.Close()

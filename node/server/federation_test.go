@@ -56,7 +56,7 @@ func (p *pair) forward(count, padding int) (wait func()) {
 	results := make(chan error, count)
 	for i := range count {
 		m := &broker.Message{To: must(address.Queue(farQueue)), Body: fmt.Append(nil, i, strings.Repeat(" ", padding))}
-		broker.Commit(p.near().broker(), broker.Batch{Sends: []*broker.Message{m}}, func(err error) { results <- err })
+		p.near().broker().Commit(broker.Batch{Sends: []*broker.Message{m}}, func(err error) { results <- err })
 	}
 	return func() {
 		for range count {

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
@@ -169,7 +168,7 @@ func TestNewNodeOverwritesNoFile(t *testing.T) {
 
 func TestUnreadableSessionStopsTheStart(t *testing.T) {
 	n := start(t, "", withData(t.TempDir()))
-	broker.AdmissionOf(n.broker()).Accepted().Add(journal.MQTTSession, []byte{0xff})
+	n.broker().Local().Admission().Accepted().Add(journal.MQTTSession, []byte{0xff})
 	n.Close()
 	contains(t, refusal(Config{DataDir: n.config.DataDir}), "damaged")
 }

@@ -22,9 +22,9 @@ func (p *pair) storeForwards() (restart func()) {
 	results := make(chan error, 3)
 	for i := range cap(results) {
 		m := &broker.Message{To: must(address.Queue(farQueue)), Body: fmt.Append(nil, i+1)}
-		broker.Commit(p.near().broker(), broker.Batch{Sends: []*broker.Message{m}}, func(err error) { results <- err })
+		p.near().broker().Commit(broker.Batch{Sends: []*broker.Message{m}}, func(err error) { results <- err })
 	}
-	check(t, broker.Sync(p.near().broker()))
+	check(t, p.near().broker().Sync())
 	restart()
 	for range cap(results) {
 		if err := receive(t, results); !errors.Is(err, broker.ErrDoubt) {

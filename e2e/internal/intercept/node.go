@@ -170,7 +170,8 @@ func (n *Node) toNode(c *client, kind websocket.MessageType, data []byte) []byte
 		}
 		return data
 	}
-	if e, err := frame.ReadEnvelopeUpTo(frame.MaxHandle, data); err == nil && e.Kind == frame.KindForward && n.tampering.Notice != 0 {
+	if e, err := frame.ReadEnvelopeUpTo(frame.MaxHandle, data); err == nil &&
+		e.Kind == frame.KindForward && n.tampering.Notice != 0 {
 		c.socket.Write(n.ctx, kind, frame.AppendNotice(nil, e.Handle, n.tampering.Notice, e.Frame))
 		return nil
 	}

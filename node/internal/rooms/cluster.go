@@ -100,7 +100,7 @@ func (c *Cluster) Backlog(runtime address.Address) int {
 	if c == nil || c.service.Load() == nil {
 		return 0
 	}
-	return Backlog(c.service.Load(), runtime)
+	return c.service.Load().Backlog(runtime)
 }
 
 // Leave asks the coordinator to move this node's rooms to other nodes, and waits briefly for the move.

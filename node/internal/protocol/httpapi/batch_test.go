@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/hyroute/hyroute/host"
-	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/server"
 )
@@ -102,7 +101,7 @@ func TestABatchWaitsForTheDiskOnlyOnceAllItsMessagesHaveBegun(t *testing.T) {
 	t.Parallel()
 	s := start(t, server.Config{DataDir: t.TempDir()})
 	s.call("POST queues/a", "").is(200)
-	j := broker.JournalOf(s.Services().Broker)
+	j := s.Services().Broker.Local().Journal()
 	before := j.Stats().Records
 	var messages []string
 	for range 500 {

@@ -182,7 +182,8 @@ func guessValue(contentType string, body []byte) (value, error) {
 	case likeJSON && isText:
 		return value{}, fmt.Errorf("%w; to send it as a string, set the Content-Type text/plain", notJSON)
 	case likeJSON:
-		return value{}, errors.New("the body begins like JSON, but is not UTF-8; convert it, or send it as " + bytesType)
+		return value{}, errors.New("the body begins like JSON, but is not UTF-8; convert it, or send it as " +
+			bytesType)
 	case isText:
 		return value{form: message.Text, body: body}, nil
 	}

@@ -2,13 +2,14 @@ package stomp
 
 import (
 	"fmt"
-	"github.com/hyroute/hyroute/internal/stompheader"
 	"io"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/stompheader"
 
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/tests/protocoltest"

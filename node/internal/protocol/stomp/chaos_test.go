@@ -2,11 +2,12 @@ package stomp
 
 import (
 	"fmt"
-	"github.com/hyroute/hyroute/internal/stompheader"
 	"math/rand/v2"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/stompheader"
 )
 
 // Whatever consumers do, each message is handled, and those that are handled twice are marked.

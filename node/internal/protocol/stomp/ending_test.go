@@ -2,9 +2,10 @@ package stomp
 
 import (
 	"fmt"
-	"github.com/hyroute/hyroute/internal/stompheader"
 	"strings"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/stompheader"
 )
 
 // An ERROR is the last that a client gets, also where more waits for it, and that stays for others.

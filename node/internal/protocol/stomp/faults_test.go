@@ -3,10 +3,11 @@ package stomp
 import (
 	"errors"
 	"fmt"
-	"github.com/hyroute/hyroute/internal/stompheader"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/stompheader"
 
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"

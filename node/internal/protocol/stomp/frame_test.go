@@ -2,11 +2,12 @@ package stomp
 
 import (
 	"errors"
-	"github.com/hyroute/hyroute/internal/stompheader"
 	"io"
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/stompheader"
 )
 
 // What a frame only says of its length takes no memory.

@@ -1,10 +1,11 @@
 package stomp
 
 import (
-	"github.com/hyroute/hyroute/internal/stompheader"
 	"log/slog"
 	"strings"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/stompheader"
 )
 
 func (c *client) receives(want string) *Frame {

@@ -1,6 +1,10 @@
 package stomp
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/hyroute/hyroute/internal/stompheader"
+)
 
 func TestSelectorPriorityAndDelay(t *testing.T) {
 	c := login(t, serve(t, &Server{}, ""), stompheader.V12)

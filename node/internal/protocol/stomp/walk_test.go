@@ -2,9 +2,10 @@ package stomp
 
 import (
 	"fmt"
-	"github.com/hyroute/hyroute/internal/stompheader"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/stompheader"
 
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 )

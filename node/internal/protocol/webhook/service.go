@@ -98,7 +98,7 @@ func (s *Service) retire(wanted map[string]address.Reading) {
 				"webhook", state.ID.Name, "messages", left, "command",
 				"hyroute subscriptions delete "+state.ID.UniqueName())
 		} else {
-			_ = b.DeleteSubscription(state.ID) // an operator may have deleted it already
+			_ = b.Local().DeleteSubscription(state.ID) // an operator may have deleted it already
 		}
 	}
 }

@@ -274,7 +274,11 @@ func (n *node) checkEmpty(rooms ...string) {
 		n.t.Errorf("without logs: %d bytes in the journal, %d of summaries", s.journalBytes, s.summaryMemory)
 	}
 	n.broker.Admission().Quotas.SetLimit(func(string) int { return 1 })
-	err := errors.Join(broker.CheckStorage(n.broker, "alice", 1), broker.CheckStorage(n.broker, "bob", 1))
+	var err error
+	for _, user := range []string{"alice", "bob"} {
+		_, refusal := n.broker.Admission().Admit(journal.Request{QuotaKey: journal.QuotaKey{User: user}, Quota: 1})
+		err = errors.Join(err, refusal)
+	}
 	if err != nil || n.Stats() != empty || n.budget.Used() != 0 {
 		n.t.Errorf("without logs: %+v, %d bytes of memory, quota %v", n.Stats(), n.budget.Used(), err)
 	}

@@ -110,7 +110,9 @@ func TestOnlyPlainSubscriptionsObserve(t *testing.T) {
 		ctx := t.Context()
 		ignore := func(*host.Delivered) error { return nil }
 		_, queueErr := me.Queue("jobs").Consume(ctx, ignore, observing)
-		_, durableErr := me.Topic("news").Subscribe(ctx, ignore, host.ConsumeOptions{Durable: "kept", Internal: observing.Internal})
+		durable := observing
+		durable.Durable = "kept"
+		_, durableErr := me.Topic("news").Subscribe(ctx, ignore, durable)
 		if queueErr == nil || durableErr == nil {
 			t.Error(queueErr, durableErr)
 		}
