@@ -29,7 +29,10 @@ func (d destination) consume(
 	handle := func(head *message.DestinationDelivery, body []byte) error {
 		return handler(d.runtime.delivered(head, body))
 	}
-	c, err := d.runtime.layers.queues.Consume(ctx, d.name, handle, queues.Options(o))
+	c, err := d.runtime.layers.queues.Consume(ctx, d.name, handle, queues.Options{
+		Durable: o.Durable, Credit: o.Credit, Priority: o.Priority, Concurrency: o.Concurrency, Selector: o.Selector,
+		Observe: o.Internal.Observe,
+	})
 	if err != nil {
 		return nil, publicError(err)
 	}

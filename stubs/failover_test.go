@@ -25,10 +25,10 @@ func TestDialSkipsNodesThatAreDownOrPaused(t *testing.T) {
 			}
 			return nil, errors.New("refused")
 		}
-		const list = "ws://down/ws,ws://paused/ws,ws://up/ws?a=1,2,ws://spare/ws"
+		const list = "ws://down/ws,ws://paused/ws,ws://up/ws?a=1%2C2,ws://spare/ws"
 		began := time.Now()
 		s, err := Dial(t.Context(), list, dial)
-		if err != nil || s.url != "ws://up/ws?a=1,2" || time.Since(began) != dialStagger {
+		if err != nil || s.url != "ws://up/ws?a=1%2C2" || time.Since(began) != dialStagger {
 			t.Fatalf("got %+v, %v after %v", s, err, time.Since(began))
 		}
 		s.Close()

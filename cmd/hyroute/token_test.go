@@ -37,9 +37,9 @@ func TestTokenFlags(t *testing.T) {
 
 func TestTokenWarnsOfListsAndBrokenBlocks(t *testing.T) {
 	signer := testcerts.Issue("signer", nil, testcerts.Far)
-	key := tempFile(t, "key.pem", "  "+signer.Private+signer.Public[:50])
+	key := tempFile(t, "key.pem", signer.Private+signer.Public[:50])
 	code, _, problems := once("", "token", "--key", key, "--user", "alice", "--send", "a,b", "--claim", "groups=c,d")
-	for _, want := range []string{"key.pem: line 4: the PUBLIC KEY block", `"a,b" is one item`, `"c,d" is one item`} {
+	for _, want := range []string{"key.pem: line 4: the block is cut off", `"a,b" is one item`, `"c,d" is one item`} {
 		if code != 0 || !strings.Contains(problems, want) {
 			t.Errorf("got %d and %s, want %s", code, problems, want)
 		}

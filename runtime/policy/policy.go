@@ -143,7 +143,8 @@ func (s *Set) MaySingleOut(entity address.Address) bool {
 	}
 	for q := range s.policies {
 		for _, r := range s.policies[q].rules {
-			if r.decision == Ask || r.when != nil && r.when.maySingleOut(entity) {
+			named := !r.own.IsZero() && r.own.Entity().ID() == entity.ID()
+			if named || r.decision == Ask || r.when != nil && r.when.maySingleOut(entity) {
 				return true
 			}
 		}

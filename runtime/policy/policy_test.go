@@ -204,6 +204,8 @@ func TestMaySingleOut(t *testing.T) {
 	}
 	for rule, want := range map[string]bool{
 		`{"decision":"ask"}`: true,
+		`{"decision":true,"scope":"hyperty","target":"hyperty://a.example/destinations/rooms"}`: true,
+
 		`{"decision":false}`: false,
 		refuse("dst", "equals", "hyperty://a.example/destinations/rooms"): true,
 		refuse("source", "in", "services"):                                true,
