@@ -57,7 +57,7 @@ type Unordered Latest
 type Room struct {
 	runtime    *Runtime
 	membership *rooms.Membership
-	ended      *func() error // a pointer keeps Room comparable
+	ended      func() error
 }
 
 // Join enters a room, and returns when the member list is known. A room exists while it has members. ctx bounds only
@@ -90,7 +90,7 @@ func (r *Runtime) Join(ctx context.Context, name string, o JoinOptions) (*Room, 
 	if err != nil {
 		return nil, publicError(err)
 	}
-	return &Room{r, m, new(sync.OnceValue(func() error { return publicError(m.Err()) }))}, nil
+	return &Room{r, m, sync.OnceValue(func() error { return publicError(m.Err()) })}, nil
 }
 
 // Name returns the room's name.
@@ -141,7 +141,7 @@ func (r *Room) Err() error { return r.publicError(r.membership.Err()) }
 // each time, so that errors.Is matches it with Err.
 func (r *Room) publicError(err error) error {
 	if err != nil && err == r.membership.Err() {
-		return (*r.ended)()
+		return r.ended()
 	}
 	return publicError(err)
 }

@@ -39,6 +39,7 @@ func lineValues(ctx context.Context, in io.Reader, parseJSON bool) valueSeq {
 		lines := sync.OnceValue(func() *bufio.Scanner {
 			s := bufio.NewScanner(textfile.NewReader(in))
 			s.Buffer(nil, maxInput)
+			s.Split(scanLines)
 			return s
 		})
 		for number := 1; ; number++ {
@@ -64,6 +65,18 @@ func lineValues(ctx context.Context, in io.Reader, parseJSON bool) valueSeq {
 	}
 }
 
+// scanLines is bufio.ScanLines, but refuses input whose lines would be split at the wrong places.
+func scanLines(data []byte, atEOF bool) (advance int, line []byte, err error) {
+	advance, line, err = bufio.ScanLines(data, atEOF)
+	switch {
+	case bytes.IndexByte(line, 0) >= 0:
+		return 0, nil, textfile.ErrNUL
+	case bytes.IndexByte(line, '\r') >= 0 && data[advance-1] != '\n':
+		return 0, nil, errors.New("the lines seem to end in CR alone; end each with LF or CR LF")
+	}
+	return advance, line, err
+}
+
 // nextLine reads in a goroutine, because a read of standard input cannot be interrupted.
 func nextLine(ctx context.Context, scanner func() *bufio.Scanner) (string, error) {
 	scanned := make(chan bool, 1)
@@ -80,8 +93,6 @@ func nextLine(ctx context.Context, scanner func() *bufio.Scanner) (string, error
 			return "", err
 		case !found:
 			return "", io.EOF
-		case bytes.IndexByte(lines.Bytes(), 0) >= 0:
-			return "", textfile.ErrNUL
 		}
 		return lines.Text(), nil
 	}

@@ -170,6 +170,18 @@ func TestPublishReadsUTF16(t *testing.T) {
 	}
 }
 
+func TestPublishRefusesLinesThatEndInCR(t *testing.T) {
+	for text, refused := range map[string]bool{"one\rtwo\r": true, "one\rtwo\n": false} {
+		var got []any
+		for value, err := range lineValues(t.Context(), strings.NewReader(text), false) {
+			got = append(got, value, err != nil)
+		}
+		if len(got) != 2 || got[1] != refused {
+			t.Errorf("%q: got %v", text, got)
+		}
+	}
+}
+
 func TestPublishExplainsATextThatLooksLikeAFlag(t *testing.T) {
 	node, _ := serve(t)
 	expectExit(t, exitUsage, "put -- before it", "", "publish", "temp", "-5")

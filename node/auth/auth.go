@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/clientid"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -97,7 +98,7 @@ func (a *Authenticator) Login(c Credentials) (*Login, error) {
 }
 
 func (a *Authenticator) checkCredentials(c Credentials) (*Login, error) {
-	client := Client{c.Protocol, c.Remote, c.Name[:min(len(c.Name), maxUserBytes)]}
+	client := Client{c.Protocol, c.Remote, c.Name[:min(len(c.Name), clientid.MaxUserBytes)]}
 	var p proof
 	switch rules := a.rules.Load(); {
 	case rules.verifier != nil && looksLikeToken(c.Password):
@@ -137,7 +138,7 @@ func (a *Authenticator) Open(url address.Address, token, remote string) (*Login,
 	if principal, ok := a.delegates.Load(url); ok {
 		return principal.(*Login).openDelegate(url)
 	}
-	p := proof{token: token, runtime: url.ID(), object: objectAt(remote)}
+	p := proof{token: token, runtime: url.ID(), object: clientid.ObjectAt(remote)}
 	client := Client{Protocol: l.protocol, Remote: remote}
 	return a.pending.whileChecking(remote, func() (*Login, error) { return a.login(l, client, p) })
 }
@@ -185,7 +186,7 @@ func (a *Authenticator) authenticate(client Client, p proof, accept func(*grant)
 
 func (a *Authenticator) throttled(c Client) error {
 	limit := a.rules.Load().limits.FailedLogins
-	if !a.failures.blocked(sourceOf(c.Remote), c.User, limit) {
+	if !a.failures.blocked(clientid.Source(c.Remote), c.User, limit) {
 		return nil
 	}
 	err := &LimitError{"limits.failedLogins", limit}
@@ -198,7 +199,7 @@ func (a *Authenticator) failed(c Client, cause error) error {
 	if err := a.throttled(c); err != nil {
 		return fmt.Errorf("%w (%v)", err, cause)
 	}
-	a.failures.fail(sourceOf(c.Remote), c.User)
+	a.failures.fail(clientid.Source(c.Remote), c.User)
 	return cause
 }
 
@@ -209,7 +210,7 @@ func (a *Authenticator) admit(l *Login, g *grant) error {
 	}
 	key := accountKey{user: g.user.ID()}
 	if g.user == nil {
-		key.source = sourceOf(l.remote)
+		key.source = clientid.Source(l.remote)
 	}
 	l.account = a.account(key)
 	l.began = time.Now()

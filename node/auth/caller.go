@@ -53,7 +53,3 @@ func (l *Login) openDelegate(url address.Address) (*Login, error) {
 	d := &Login{auth: l.auth, protocol: destinations.Native, remote: l.remote, runtime: url, delegate: true}
 	return l.auth.login(d, l.client(), l.grant.Load().proof)
 }
-
-// Source returns the IPv4 address or IPv6 /64 of a remote address. Anonymous clients with the same source count as one
-// user.
-func Source(remote string) string { return sourceOf(remote) }

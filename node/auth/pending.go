@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/hyroute/hyroute/node/internal/clientid"
 )
 
 const (
@@ -56,7 +58,7 @@ func (a *Authenticator) AwaitLogin(protocol, remote string, close func()) (s *Pe
 		return nil, true
 	}
 	t := &a.pending
-	name := sourceOf(remote)
+	name := clientid.Source(remote)
 	ceiling := a.pendingCeiling()
 	s = &PendingSocket{table: t, client: Client{Protocol: protocol, Remote: remote}, close: close}
 	t.mu.Lock()

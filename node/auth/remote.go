@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/clientid"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -61,7 +62,7 @@ func (a *Authenticator) Import(url address.Address, r RemoteLogin) *Login {
 func (a *Authenticator) track(l *Login, g *grant) {
 	key := accountKey{user: g.user.ID()}
 	if g.user == nil {
-		key.source = sourceOf(l.remote)
+		key.source = clientid.Source(l.remote)
 	}
 	l.account = a.account(key)
 	l.account.logins++

@@ -3,7 +3,6 @@ package auth
 import (
 	"errors"
 	"hash/maphash"
-	"net/netip"
 	"sync"
 	"time"
 )
@@ -57,17 +56,4 @@ func mayBeGuess(p proof, refusal error) bool {
 		return p.runtime != noRuntime
 	}
 	return errors.As(refusal, new(unverifiedError))
-}
-
-// sourceOf reduces host:port to what one client is likely to control: an IPv4 address or an IPv6 /64.
-func sourceOf(remote string) string {
-	at, err := netip.ParseAddrPort(remote)
-	if err != nil {
-		return remote
-	}
-	ip := at.Addr().Unmap()
-	if ip.Is4() {
-		return ip.String()
-	}
-	return netip.PrefixFrom(ip, 64).Masked().String()
 }

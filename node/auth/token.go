@@ -8,14 +8,12 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/clientid"
 )
-
-const maxUserBytes = 256
 
 // A Token is the content of a login token.
 type Token struct {
@@ -55,7 +53,7 @@ func (t Token) Sign(key any) (string, error) {
 
 func (t Token) claims() (jwt.MapClaims, error) {
 	user := cmp.Or(t.ClaimNames.User, "sub")
-	if err := cmp.Or(checkUser(t.User, user), checkRights(t.Rights), checkNames(t.Names)); err != nil {
+	if err := cmp.Or(clientid.CheckUser(t.User, user), checkRights(t.Rights), checkNames(t.Names)); err != nil {
 		return nil, err
 	}
 	if t.Names != nil && switchedOff(t.ClaimNames.Names) || t.Rights != nil && switchedOff(t.ClaimNames.Rights) {
@@ -82,14 +80,4 @@ func (t Token) claims() (jwt.MapClaims, error) {
 		c[cmp.Or(t.ClaimNames.Rights, "rights")] = rights
 	}
 	return c, nil
-}
-
-// CheckUser returns why no token can name this user, or nil.
-func CheckUser(user string) error { return checkUser(user, "its ID") }
-
-func checkUser(user, claim string) error {
-	if user == "" || len(user) > maxUserBytes || strings.ContainsFunc(user, unicode.IsControl) {
-		return fmt.Errorf("the user (%s) must have 1 to %d bytes and no control characters", claim, maxUserBytes)
-	}
-	return nil
 }

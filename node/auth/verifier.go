@@ -13,6 +13,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/clientid"
 )
 
 const (
@@ -182,7 +183,7 @@ func (t *verifiedToken) readUser(configured string) error {
 		t.User = id.String()
 		err = nil
 	}
-	err = cmp.Or(err, checkUser(t.User, claim))
+	err = cmp.Or(err, clientid.CheckUser(t.User, claim))
 	if err != nil {
 		t.User = "" // a refusal would log it
 	}

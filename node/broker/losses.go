@@ -19,10 +19,10 @@ type Losses struct {
 	watcher  atomic.Pointer[func()]
 	scope    atomic.Pointer[Scope] // the latest that history has seen; nil unless permissions are followed
 
-	mu      sync.Mutex          // may be taken while any lock of the broker is held
-	history *scopeHistory       // nil until it is needed. Pointers keep Losses comparable.
-	untold  bool                // the subscriber has not confirmed the latest loss
-	store   *func(state []byte) // rewrites the queue's entry; nil unless losses are stored
+	mu      sync.Mutex         // may be taken while any lock of the broker is held
+	history *scopeHistory      // nil until it is needed
+	untold  bool               // the subscriber has not confirmed the latest loss
+	store   func(state []byte) // rewrites the queue's entry; nil unless losses are stored
 	places  lossPlaces
 }
 
@@ -131,10 +131,9 @@ func (l *Losses) attach(q *queue) {
 		return
 	}
 	fixed := encodeQueue(q)
-	store := func(state []byte) {
+	l.store = func(state []byte) {
 		q.resources.admission.Accepted().Set(q.entry, journal.Queue, slices.Concat(fixed, state))
 	}
-	l.store = &store
 }
 
 func (l *Losses) save() {
@@ -143,7 +142,7 @@ func (l *Losses) save() {
 	}
 	h := cmp.Or(l.history, new(scopeHistory))
 	e := journal.Encoder{}.Flags(l.untold).Strings(h.filter)
-	(*l.store)(e.Uint(uint64(len(h.withdrawn))).Strings(h.withdrawn...))
+	l.store(e.Uint(uint64(len(h.withdrawn))).Strings(h.withdrawn...))
 }
 
 // restore reads what save has written, if anything.

@@ -43,7 +43,7 @@ func (r *Resolver) decide(u *User, a access) (only []string, ok bool) {
 func (r *Resolver) authorize(request *Request, res *Resolution) error {
 	_, ok := r.decide(request.User, access{request.Use, res.Destination, res.Pattern, res.Group != ""})
 	if !ok || res.Temporary && request.Use != Send && !mayConsumeTemporary(res.Name, request.Owner) {
-		report(r.Refusals, request.User, request.Use, res.Destination)
+		r.reportRefusal(request.User, request.Use, res.Destination)
 		return refuse(address.NotAuthorized, string(request.Use))
 	}
 	return nil
@@ -124,7 +124,7 @@ func (g *Guard) Scope() *broker.Scope {
 // Check returns an *address.DestinationError if the client may receive nothing.
 func (g *Guard) Check() error {
 	if g.Scope() == nil {
-		report(g.resolver.Refusals, g.client.User(), g.use, g.to)
+		g.resolver.reportRefusal(g.client.User(), g.use, g.to)
 		return refuse(address.NotAuthorized, string(g.use))
 	}
 	return nil
@@ -137,4 +137,11 @@ func (g *Guard) Binding(qos uint8, selector *broker.Selector) broker.Binding {
 		b.Guard = &broker.Scope{User: g.client.User().ID(), Temporary: g.to.Temporary}
 	}
 	return b
+}
+
+func (r *Resolver) reportRefusal(u *User, use Use, to address.Destination) {
+	if r.Refusals != nil {
+		to.Parameters = ""
+		r.Refusals(u, use, to)
+	}
 }

@@ -14,7 +14,8 @@ import (
 // Resolver resolves names to destinations and checks permissions. Its methods are safe for concurrent use.
 type Resolver struct {
 	// Refusals learns of the refusals of Resolve and Guard.Check. It may be nil, and must be set before those are called.
-	Refusals refusalObserver
+	// It must not block, nor reveal a temporary destination's name.
+	Refusals func(u *User, use Use, to address.Destination)
 
 	broker   broker.Broker
 	rules    atomic.Pointer[rules]
@@ -235,7 +236,7 @@ func (r *Resolver) locate(rules *rules, t *transport, request *Request) (Resolut
 		return res, nil
 	}
 	if reserved(res.Name, rules.syntax) && (request.Use == Send || res.Temporary) {
-		report(r.Refusals, request.User, request.Use, res.Destination)
+		r.reportRefusal(request.User, request.Use, res.Destination)
 		return res, refuse(address.NotAuthorized, "reserved")
 	}
 	if r.meansQueueOfTopic(rules, request, res.Destination) {
@@ -364,7 +365,7 @@ func (r *Resolver) find(rules *rules, t *transport, request *Request, res Resolu
 	}
 	if by := r.refusers(rules, t, request, d); len(by) > 0 {
 		if slices.Contains(by, "permission") {
-			report(r.Refusals, request.User, create, d)
+			r.reportRefusal(request.User, create, d)
 		}
 		return res, refuse(address.NoAutoCreate, strings.Join(by, ","))
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/audit"
-	"github.com/hyroute/hyroute/runtime/address"
 )
 
 const (
@@ -189,11 +188,4 @@ func (o *observer) KeysUnavailable(cause error) {
 
 func (o *observer) ClaimIgnored(c auth.Client, cause error) {
 	o.warn("claim", 1, "ignored a claim of a token; see auth.jwt.claims", clientFields(c, "error", cause)...)
-}
-
-// resolverRefusals passes a resolver's refusals to the authenticator's observer.
-type resolverRefusals struct{ auth *auth.Authenticator }
-
-func (r resolverRefusals) Refused(u *destinations.User, use destinations.Use, to address.Destination) {
-	r.auth.ReportRefusal(auth.Client{User: u.ID()}, to.String(), string(use))
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/sleep"
+	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/drops"
@@ -21,6 +22,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
 	"github.com/hyroute/hyroute/node/internal/storage/durable"
 	"github.com/hyroute/hyroute/node/internal/topics"
+	"github.com/hyroute/hyroute/runtime/address"
 )
 
 // ratePeriod is the step by which the window of the queues' rates moves.
@@ -69,7 +71,9 @@ func newQueues(domain string, settings *settings, shared Services) (_ *queues, e
 	q.services.Broker = q.broker
 	q.firstWebhooks = settings.webhooks
 	q.services.Resolver, err = destinations.New(domain, settings.Config, q.broker)
-	q.services.Resolver.Refusals = resolverRefusals{shared.Auth}
+	q.services.Resolver.Refusals = func(u *destinations.User, use destinations.Use, to address.Destination) {
+		shared.Auth.ReportRefusal(auth.Client{User: u.ID()}, to.String(), string(use))
+	}
 	q.logs = roomlog.New(roomlog.Options{
 		Retention: q.services.Resolver.RoomLog, Budget: shared.Budget, Broker: q.broker,
 	})

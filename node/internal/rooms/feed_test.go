@@ -9,7 +9,7 @@ import (
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/fanout"
 	"github.com/hyroute/hyroute/node/internal/feed"
-	"github.com/hyroute/hyroute/node/internal/services"
+	"github.com/hyroute/hyroute/node/internal/services/servicestest"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -22,7 +22,7 @@ func newPair() (sender, receiver *member) {
 }
 
 func newBareRoom(hub *fanout.Hub) *room {
-	s := &Service{options: Options{Node: services.NoNode{}, Budget: budget.New(0), Feeds: hub}}
+	s := &Service{options: Options{Node: servicestest.NoNode{}, Budget: budget.New(0), Feeds: hub}}
 	s.feeder = newFeeder(s, nil, address.Address{})
 	r := &room{service: s, partition: newPartition(afterRestart, defaultGrace)}
 	r.recovery.room = r

@@ -8,11 +8,12 @@ import (
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/internal/lag"
 	"github.com/hyroute/hyroute/node/internal/services"
+	"github.com/hyroute/hyroute/node/internal/services/servicestest"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
 type countingNode struct {
-	services.NoNode
+	servicestest.NoNode
 	rechecks *int
 }
 

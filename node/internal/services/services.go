@@ -42,24 +42,3 @@ type Delivery struct {
 	Lazy  bool        // the client may delay its acknowledgement
 	Done  func(error) // must not block, and may run before Deliver returns
 }
-
-// NoNode is the Node of a service that runs outside one. It knows no client, and never lags.
-type NoNode struct{}
-
-// Prekey implements Node.
-func (NoNode) Prekey(address.Address) (string, bool) { return "", false }
-
-// Progress implements Node.
-func (NoNode) Progress(address.Address) pacing.Progress { return pacing.Unmeasured }
-
-// WatchConnections implements Node.
-func (NoNode) WatchConnections(func(address.Address, bool)) func() { return func() {} }
-
-// Recheck implements Node.
-func (NoNode) Recheck(address.Address) {}
-
-// GraceExtension implements Node.
-func (NoNode) GraceExtension(time.Time) time.Duration { return 0 }
-
-// Excuses implements Node.
-func (NoNode) Excuses() *lag.Excuses { return nil }

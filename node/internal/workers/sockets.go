@@ -15,8 +15,8 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/hyroute/hyroute/node"
-	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/clientid"
 )
 
 const (
@@ -80,7 +80,7 @@ func describeRefusal(response *http.Response) error {
 // dialNode opens a socket to the node in memory, logged in as an object.
 func dialNode(ctx context.Context, handler http.Handler, name string) (*websocket.Conn, error) {
 	conn, _, err := websocket.Dial(ctx, "ws://localhost/ws", &websocket.DialOptions{
-		HTTPClient:   &http.Client{Transport: localTransport{handler, auth.WorkerRemote(name)}},
+		HTTPClient:   &http.Client{Transport: localTransport{handler, clientid.WorkerRemote(name)}},
 		Subprotocols: []string{node.Subprotocol},
 	})
 	return conn, err

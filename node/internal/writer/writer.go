@@ -39,9 +39,8 @@ type Writer[T any] struct {
 	body   []byte // a large body that Append did not copy
 	bodyAt int    // offset of body in the encoded batch
 
-	reserved int // bytes that TryReserveHeaders reserved for the current batch
+	reserved int // bytes that ReserveHeaders reserved for the current batch
 	account  *budget.Account
-	refused  bool // ReserveHeaders failed
 
 	mu      sync.Mutex
 	room    sync.Cond // signalled when waiting is emptied or ended is set
@@ -117,16 +116,9 @@ func (w *Writer[T]) Append(b, body []byte) []byte {
 	return b
 }
 
-// ReserveHeaders is TryReserveHeaders, but after an error the connection is closed and the item counts as not written.
-func (w *Writer[T]) ReserveHeaders(account *budget.Account, m *broker.Message) error {
-	err := w.TryReserveHeaders(account, m)
-	w.refused = err != nil
-	return err
-}
-
-// TryReserveHeaders reserves budget for encoding unusually large headers, of which each subscriber needs its own copy.
+// ReserveHeaders reserves budget for encoding unusually large headers, of which each subscriber needs its own copy.
 // The budget is released after the batch is written. Only encode may call it.
-func (w *Writer[T]) TryReserveHeaders(account *budget.Account, m *broker.Message) error {
+func (w *Writer[T]) ReserveHeaders(account *budget.Account, m *broker.Message) error {
 	size := 0
 	for _, h := range m.Headers {
 		size += len(h.Key) + len(h.Value)
@@ -258,11 +250,11 @@ func (w *Writer[T]) writeBatches() (idle bool) {
 			for rest := items; len(rest) > 0; {
 				n := 0
 				w.ends = w.ends[:0]
-				for out = out[:0]; n < len(rest) && len(out) < batchSize && w.body == nil && !w.refused; n++ {
+				for out = out[:0]; n < len(rest) && len(out) < batchSize && w.body == nil; n++ {
 					out = w.encode(out, rest[n])
 					w.ends = append(w.ends, len(out))
 				}
-				ok := !w.refused && w.flush(out)
+				ok := w.flush(out)
 				if w.reserved > 0 {
 					w.account.Release(w.reserved)
 					out = nil

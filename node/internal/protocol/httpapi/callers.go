@@ -8,6 +8,7 @@ import (
 
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/budget"
+	"github.com/hyroute/hyroute/node/internal/clientid"
 )
 
 const (
@@ -61,7 +62,7 @@ func newCallerTable(o Options) *callerTable {
 func (t *callerTable) enter(token, remote string) (*caller, error) {
 	id := callerID{token: token}
 	if token == "" {
-		id.source = auth.Source(remote)
+		id.source = clientid.Source(remote)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -1,6 +1,6 @@
 package httpapi
 
-import "github.com/hyroute/hyroute/node/auth"
+import "github.com/hyroute/hyroute/node/internal/clientid"
 
 type listedObject struct {
 	Name      string `json:"name"`
@@ -26,7 +26,7 @@ func (s *Service) listObjects(c *call) *response {
 		}
 		for _, o := range s.options.Objects.Listeners() {
 			if visible(o.User) && search.finds(o.Name, o.User) {
-				add(o.Name, listedObject{o.Name, o.User, connected[auth.WorkerRemote(o.Name)]})
+				add(o.Name, listedObject{o.Name, o.User, connected[clientid.WorkerRemote(o.Name)]})
 			}
 		}
 		return nil, nil

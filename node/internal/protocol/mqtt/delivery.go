@@ -91,7 +91,7 @@ func (c *connection) appendPublish(b []byte, f *flight) []byte {
 		return b
 	}
 	if c.version == 5 {
-		if c.writer.TryReserveHeaders(c.account, m) != nil {
+		if c.writer.ReserveHeaders(c.account, m) != nil {
 			f.omitted = drops.TooLarge
 			f.excess = oversize.Headers
 			return b

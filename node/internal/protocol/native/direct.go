@@ -10,18 +10,12 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// SendAs serves a send for a client without a runtime, and waits for the answer. size counts against the rate limits.
+// BeginSendAs serves a send for a client without a runtime, and returns as soon as the message's order is fixed. Call
+// wait for the answer. Sends that are begun before the first call of wait share disk syncs. size counts against the
+// rate limits.
 //
 // A durable node calls record, if it is not nil, and stores its changes to the journal atomically with the message. If
 // a peer node then refuses the message, the undo function that record returned is called.
-func (s *Service) SendAs(
-	login *auth.Login, request *message.DestinationRequest, body []byte, size int, record func(at string) (undo func()),
-) (uint64, message.DestinationAnswer) {
-	return s.BeginSendAs(login, request, body, size, record)()
-}
-
-// BeginSendAs is like SendAs, but returns as soon as the message's order is fixed. Call wait for the answer. Sends that
-// are begun before the first call of wait share disk syncs.
 func (s *Service) BeginSendAs(
 	login *auth.Login, q *message.DestinationRequest, body []byte, size int, record func(at string) (undo func()),
 ) (wait func() (uint64, message.DestinationAnswer)) {

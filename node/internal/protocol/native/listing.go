@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/paging"
@@ -28,28 +27,29 @@ type listed[T any] struct {
 	size int // in bytes, roughly
 }
 
-// readPage returns the page that the request asks for, and tells the answer where the next one starts. collect returns
-// the waiting messages of all rows.
+// readPage returns the page that the request asks for, and tells the answer where the next one starts.
 func readPage[T any](
-	r *request, answer *message.DestinationAnswer, collect paging.Collector[listed[T], int],
-) (rows []T, waiting int, err error) {
+	r *request, answer *message.DestinationAnswer, collect func(add func(string, listed[T])) error,
+) (rows []T, err error) {
 	wanted := cmp.Or(r.Page, &message.Page{}) // r.Page is nil for a client that does not use paging
 	if wanted.Limit < 0 {
-		return nil, 0, fmt.Errorf("page.limit must not be negative, got %d", wanted.Limit)
+		return nil, fmt.Errorf("page.limit must not be negative, got %d", wanted.Limit)
 	}
 	listing := fmt.Sprintf("%s %q %q %q", r.Do, r.At, wanted.User, wanted.Client)
 	query := paging.Query{
 		Scope: paging.Scope{Viewer: r.login.User(), Listing: listing},
 		After: string(wanted.After), Limit: min(cmp.Or(wanted.Limit, maxListed), maxListed),
 	}
-	page, err := paging.Read(&r.service.listings, query, collect)
+	page, err := paging.Read(&r.service.listings, query, func(add func(string, listed[T])) (struct{}, error) {
+		return struct{}{}, collect(add)
+	})
 	switch {
 	case err != nil:
-		return nil, 0, err
+		return nil, err
 	case r.Page != nil:
 		answer.Count = page.Total
 	case page.More:
-		return nil, 0, errListTooLong
+		return nil, errListTooLong
 	}
 	room := maxPageBytes
 	for i, found := range page.Rows {
@@ -64,7 +64,7 @@ func readPage[T any](
 	if page.More {
 		answer.Next = []byte(page.Next())
 	}
-	return rows, page.Summary, nil
+	return rows, nil
 }
 
 // wantsOwner reports whether a row passes the page's filters. user and client are the row's owner, or empty if the
@@ -75,50 +75,32 @@ func (r *request) wantsOwner(user, client string) bool {
 }
 
 // list returns the queues, topics and subscriptions that the client may browse.
-func (r *request) list() (message.DestinationAnswer, error) {
-	answer, _, err := r.listAndSum()
-	return answer, err
-}
-
-// ListAs serves a list for a client without a runtime. waiting counts the waiting messages of all pages.
-func (s *Service) ListAs(
-	login *auth.Login, pattern string, page message.Page,
-) (answer message.DestinationAnswer, waiting int, err error) {
-	s.start.Do(s.initialize)
-	asked := message.DestinationRequest{Do: "list", At: pattern, Page: &page}
-	r := request{DestinationRequest: asked, service: s, login: login}
-	return r.listAndSum()
-}
-
-func (r *request) listAndSum() (answer message.DestinationAnswer, waiting int, err error) {
+func (r *request) list() (answer message.DestinationAnswer, err error) {
 	type item = listed[message.DestinationState]
-	answer.List, waiting, err = readPage(r, &answer, func(add func(string, item)) (int, error) {
+	answer.List, err = readPage(r, &answer, func(add func(string, item)) error {
 		viewer := queuelist.Viewer{Broker: r.service.Broker, Resolver: r.service.Resolver, User: r.login.User()}
-		var backlog queuelist.Backlog
-		err := viewer.Visit(r.At, func(row queuelist.Row) {
-			backlog.Add(row)
+		return viewer.Visit(r.At, func(row queuelist.Row) {
 			if r.wantsOwner(row.User, row.Client) {
 				size := len(row.At) + len(row.Subscription) + len(row.User) + len(row.Client)
 				add(row.Key, item{row.DestinationState, size})
 			}
 		})
-		return backlog.Waiting, err
 	})
-	return answer, waiting, err
+	return answer, err
 }
 
 // listSubscriptions returns the durable subscriptions for which the client may browse every topic, or manage every
 // topic.
 func (r *request) listSubscriptions() (answer message.DestinationAnswer, err error) {
-	answer.Subscriptions, _, err = readPage(r, &answer, r.collectSubscriptions)
+	answer.Subscriptions, err = readPage(r, &answer, r.collectSubscriptions)
 	slices.SortFunc(answer.Subscriptions, message.SubscriptionState.Compare)
 	return answer, err
 }
 
-func (r *request) collectSubscriptions(add func(string, listed[message.SubscriptionState])) (waiting int, err error) {
+func (r *request) collectSubscriptions(add func(string, listed[message.SubscriptionState])) error {
 	matches, err := r.service.Resolver.Matcher(r.At)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	matchesTopic := func(name string) bool { return matches(destinations.Topic(name)) }
 	topics := 0
@@ -132,9 +114,8 @@ func (r *request) collectSubscriptions(add func(string, listed[message.Subscript
 		}
 		topics += len(s.Topics)
 		if r.Page == nil && topics > maxListed {
-			return 0, errListTooLong
+			return errListTooLong
 		}
-		waiting += s.Waiting
 		row := describeSubscription(s, manages)
 		size := len(row.Name) + len(row.User) + len(row.Client)
 		for _, topic := range row.Topics {
@@ -144,7 +125,7 @@ func (r *request) collectSubscriptions(add func(string, listed[message.Subscript
 			add(row.ID, listed[message.SubscriptionState]{row, size})
 		}
 	}
-	return waiting, nil
+	return nil
 }
 
 func describeSubscription(s broker.SubscriptionState, manages bool) message.SubscriptionState {

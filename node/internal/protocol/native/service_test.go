@@ -10,6 +10,7 @@ import (
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/services"
+	"github.com/hyroute/hyroute/node/internal/services/servicestest"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -17,7 +18,7 @@ import (
 // The service with its real runtime and real clients is in cmd/hyroute; here is what a client may do to others.
 
 // sink is a runtime whose clients say nothing.
-type sink struct{ services.NoNode }
+type sink struct{ servicestest.NoNode }
 
 func (sink) Deliver(services.Delivery)   {}
 func (sink) Absent(address.Address) bool { return false }

@@ -3,13 +3,14 @@ package stomp
 import (
 	"cmp"
 	"crypto/rand"
-	"github.com/hyroute/hyroute/internal/stompheader"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/hyroute/hyroute/internal/stompheader"
 
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
@@ -350,7 +351,7 @@ func (c *connection) encode(b []byte, o outgoing) []byte {
 	case o.frame != nil:
 		return o.frame.Append(b, c.version)
 	case o.delivery != nil:
-		if c.writer.TryReserveHeaders(c.account, o.delivery.Message) != nil {
+		if c.writer.ReserveHeaders(c.account, o.delivery.Message) != nil {
 			return o.subscription.omit(b, o.delivery, o.number)
 		}
 		o.delivery.Seen() // the write can still fail, but the client may have seen the message
