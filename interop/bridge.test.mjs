@@ -79,7 +79,7 @@ describe("a Mosquitto bridge", { concurrency: true }, () => {
       /** @param {string[]} bodies */
       const expect = async (bodies) => {
         for (const { inbox } of [here, there])
-          for (const missing = new Set(bodies); missing.size > 0; ) {
+          for (const missing = new Set(bodies); missing.size > 0;) {
             const [{ topic, body }] = await inbox.take(1);
             // The cut may repeat a message of QoS 1.
             assert.ok(missing.delete(body) || !topic.startsWith("both/"), `${body} came twice`);

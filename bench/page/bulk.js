@@ -54,7 +54,7 @@ export function bulk(openSubject) {
   };
   const floods = {
     async send() {
-      for (const message = new Uint8Array(messageSize); ; ) await subject.send(message);
+      for (const message = new Uint8Array(messageSize); ;) await subject.send(message);
     },
     stream() {
       const piece = new Uint8Array(1 << 20);

@@ -93,7 +93,7 @@ test(page, (t) =>
 
     async function checkView({ shown, loadOlder, seen, following }) {
       await Promise.race([following, Promise.all(members.map((_, i) => seen.of(`end${i}`)))]);
-      for (let more = true; more; ) more = await loadOlder();
+      for (let more = true; more;) more = await loadOlder();
       const items = shown.filter(({ type }) => type !== "current");
       const texts = items.map(({ type, value }) => (type === "entry" ? value.text : type));
       assertCounting(texts);

@@ -24,7 +24,7 @@ async function start(t, options) {
 async function rest(partner) {
   await partner.room.whenComplete();
   let last = await partner.observe();
-  for (let since = Date.now(); Date.now() - since < hibernationTime; ) {
+  for (let since = Date.now(); Date.now() - since < hibernationTime;) {
     await sleep(500);
     const seen = await partner.observe();
     if (seen.rows !== last.rows) since = Date.now();

@@ -19,7 +19,7 @@ async function start(t, settings = "") {
   /** Waits until the worker has written nothing for that long. */
   const rest = async (time = hibernationTime) => {
     let last = await seen();
-    for (let since = Date.now(); Date.now() - since < time; ) {
+    for (let since = Date.now(); Date.now() - since < time;) {
       await sleep(250);
       const now = await seen();
       if (now.rows.length !== last.rows.length) since = Date.now();

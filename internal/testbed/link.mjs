@@ -34,7 +34,7 @@ export class Link {
     };
     /** @param {Buffer} data @param {number} readAt */
     const transmit = async (data, readAt) => {
-      for (let start = 0; start < data.length && !to.destroyed; ) {
+      for (let start = 0; start < data.length && !to.destroyed;) {
         const burst = data.subarray(start, start + Math.max(segmentSize, Math.floor((this.rate * burstTime) / 1000)));
         start += burst.length;
         await sleepUntil(this.#takeTurn(burst.length, readAt));

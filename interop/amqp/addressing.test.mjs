@@ -165,7 +165,7 @@ forEachClient((test, client) => {
     await send(f, address);
     await victim.kill();
     const sendUntilRefused = async () => {
-      for (const deadline = Date.now() + 10_000; Date.now() < deadline; ) await send(f, address);
+      for (const deadline = Date.now() + 10_000; Date.now() < deadline;) await send(f, address);
     };
     await f.refuses(sendUntilRefused(), "NOT_FOUND");
   });

@@ -9,7 +9,7 @@ const headerSize = 5;
 export function* splitBatch(data: SocketData): Generator<SocketData> {
   if (typeof data === "string" || new Uint8Array(data)[0] !== marker) return yield data;
   const view = new DataView(data);
-  for (let at = 1; at < data.byteLength; ) {
+  for (let at = 1; at < data.byteLength;) {
     const end = at + headerSize + view.getUint32(at + 1);
     const part = data.slice(at + headerSize, end);
     yield view.getUint8(at) === textOpcode ? (fromUtf8(new Uint8Array(part)) ?? "") : part;

@@ -86,7 +86,7 @@ export class ItemFeed<Head> {
   #decode(records: Bytes, onSocket: boolean): Item<Head>[] {
     const items: Item<Head>[] = [];
     let follows = 0;
-    for (let rest = records; rest.length > 0; ) {
+    for (let rest = records; rest.length > 0;) {
       const [tag, afterTag] = readNumber(rest);
       const kind = tag % 4;
       const content = afterTag.subarray(0, (tag - kind) / 4);

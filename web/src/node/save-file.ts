@@ -77,7 +77,7 @@ class Directory implements PartialFiles<void> {
         end = size;
       },
       async append(bytes) {
-        for (let at = 0; at < bytes.length; )
+        for (let at = 0; at < bytes.length;)
           at += (await handle.write(bytes, at, bytes.length - at, end + at)).bytesWritten;
         end += bytes.length;
       },

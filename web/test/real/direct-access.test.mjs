@@ -61,7 +61,7 @@ async function setUp(t) {
   const router = await startRouter(t, address.split(":")[1]);
   const [ann, bob] = [await enter(t, address, "ann"), await enter(t, router.address, "bob")];
   await bob.evaluate(async () => {
-    for (let path; path !== "direct"; ) ({ path } = await globalThis.me.send("hyperty://localhost/ann", "hello"));
+    for (let path; path !== "direct";) ({ path } = await globalThis.me.send("hyperty://localhost/ann", "hello"));
   });
   // The node answers in order, so Ann has Bob's permit after this.
   await ann.evaluate(() => globalThis.me.register("hyperty://localhost/ann/changes").ready);
@@ -102,7 +102,7 @@ test("a permitted peer that does not return keeps the direct path until it is ba
   await bob.evaluate(async () => {
     const to = "hyperty://localhost/ann";
     // Longer than a peer lasts without a confirmation.
-    for (const end = performance.now() + 5000; performance.now() < end; ) await globalThis.me.send(to, "permitted");
+    for (const end = performance.now() + 5000; performance.now() < end;) await globalThis.me.send(to, "permitted");
     await globalThis.me.sendStream(to, new Blob(["a stream"]));
   });
   configure(["bob"]);

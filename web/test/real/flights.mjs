@@ -39,7 +39,7 @@ class Gate {
   async takeTurn(pause) {
     this.#open = true;
     for (const write of this.held.splice(0)) write();
-    for (let before = -1; before !== this.#passed; ) {
+    for (let before = -1; before !== this.#passed;) {
       before = this.#passed;
       await pause();
     }

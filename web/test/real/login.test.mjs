@@ -130,7 +130,7 @@ test("in pages, users and CBOR values cross a direct connection in both directio
       ({ code }) => code,
     );
   // A copy by the relay overtakes a message whose channel answers late.
-  for (let path; path !== "direct"; ) {
+  for (let path; path !== "direct";) {
     path = await pages[0].evaluate(ask);
     assert.match(path, /^(direct|relay)$/);
   }

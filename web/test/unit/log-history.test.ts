@@ -35,7 +35,7 @@ function spoil(all: StoredEntry[], id: string, fault: number): StoredEntry[] {
 
 async function pageBack(log: RoomLog, random: Random): Promise<RoomLogItem[]> {
   const items: RoomLogItem[] = [];
-  for (let count = -1; count < items.length; ) {
+  for (let count = -1; count < items.length;) {
     count = items.length;
     const page: RoomLogItem[] = [];
     for await (const item of log.read({ last: 1 + random.below(6), before: items[0], follow: false })) page.push(item);

@@ -17,7 +17,7 @@ export function extend({ size, a, b, tail }: Checksum, bytes: Uint8Array): Check
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const { length } = bytes;
   let filled = (size % 4) | 0;
-  for (let at = 0; at < length; ) {
+  for (let at = 0; at < length;) {
     if (filled === 0 && at + 4 <= length) {
       tail = view.getInt32(at, true);
       at += 4;

@@ -140,7 +140,7 @@ export class Outgoing {
 
   async #write(bytes: Uint8Array): Promise<void> {
     const link = this.#link;
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       while (this.#sent >= this.#limit) await this.#credit.promise;
       let piece = bytes.subarray(at, at + Math.min(link.bodySize, this.#limit - this.#sent));
       const end = this.#sent + piece.length;

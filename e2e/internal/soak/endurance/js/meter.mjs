@@ -71,7 +71,7 @@ async function collectGarbage() {
 
 // Go collects no garbage before its heap has 4 MB, so until then the module grows whatever the core keeps.
 function fillModuleHeap() {
-  for (let bytes = 0; bytes < 8e6; ) bytes += core.snapshot();
+  for (let bytes = 0; bytes < 8e6;) bytes += core.snapshot();
 }
 
 /** @returns {Promise<Sample>} */
