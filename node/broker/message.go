@@ -110,7 +110,7 @@ type Delivery struct {
 	previous, next *Delivery
 	number         uint64 // the sequence number, which is the position in the queue
 	since          uint64 // the sequence number at arrival; above number if it replaced a last value; 0 while delayed
-	position       uint64 // see PositionOf
+	position       uint64 // see HistoryPosition
 	charge         charge
 	decliners      *decliner
 	stored         *storedDelivery        // nil if the delivery is not in the journal

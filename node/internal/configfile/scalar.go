@@ -20,7 +20,7 @@ func parseBool(text string) (bool, error) {
 }
 
 var (
-	ambiguous = regexp.MustCompile(`^[+-]?([1-9]\d{0,2}[.,]\d{3}|0+[1-9]\d+)$`)
+	ambiguous = regexp.MustCompile(`^[+-]?([1-9]\d{0,2}[.,]\d{3}|0[0_]*[1-9][\d_]+)$`)
 	grouped   = regexp.MustCompile(`^[+-]?[1-9]\d{0,2}( \d{3})+$`)
 	quantity  = regexp.MustCompile(`^([+-]?[\d.][\d.,_ ]*(?:[eE][+-]?\d+)?) *([\pL]*) *`)
 )
@@ -53,7 +53,7 @@ func whole(n float64, text string) (int64, error) {
 }
 
 func parseCount(text string) (int64, error) {
-	if n, err := strconv.ParseInt(text, 10, 64); err == nil && !ambiguous.MatchString(text) {
+	if n, err := strconv.ParseInt(text, 0, 64); err == nil && !ambiguous.MatchString(text) {
 		return n, nil // exact beyond 2^53 too
 	}
 	n, err := parseNumber(text)

@@ -24,7 +24,7 @@ type Request struct {
 	Creates  bool             `json:"creates,omitempty"` // the subscriber may create the topic
 	Consumer string           `json:"consumer"`          // its address, which names the client and its run
 	User     string           `json:"user,omitempty"`
-	Standing string           `json:"standing,omitempty"` // see auth.StandingOf
+	Standing string           `json:"standing,omitempty"` // see auth.Login.Standing
 	Place    *positions.Place `json:"place,omitempty"`    // where it wants to continue
 }
 
