@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -30,6 +31,9 @@ func wander(t *testing.T, seed uint64) {
 		synctest.Wait()
 		for ; len(p) > 0; more++ {
 			x := <-p
+			var once sync.Once // the runtime reports one outcome for each delivery
+			report := x.done
+			x.done = func(err error) { once.Do(func() { report(err) }) }
 			has[x.to] = append(has[x.to], x)
 			came[strings.TrimRight(x.body, "x")] = true
 		}
@@ -59,6 +63,7 @@ func wander(t *testing.T, seed uint64) {
 			if len(has[to]) > 0 {
 				i := r.IntN(len(has[to]))
 				tell(to, []string{"accept", "accept", "return"}[r.IntN(3)], has[to][i].number)
+				has[to][i].done(nil)
 				has[to] = slices.Delete(has[to], i, i+1)
 			}
 		case k == 11:
@@ -87,6 +92,7 @@ func wander(t *testing.T, seed uint64) {
 		for to, xs := range has {
 			for _, x := range xs {
 				tell(to, "accept", x.number)
+				x.done(nil)
 			}
 			has[to] = nil
 		}
