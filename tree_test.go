@@ -27,7 +27,8 @@ const module = "github.com/hyroute/hyroute"
 // machine are the packages that decide: no I/O, no clock, and compiled into the module.
 var machine = []string{
 	"internal/congestion",
-	"runtime/internal/agenda", "runtime/internal/ledger", "runtime/internal/names", "runtime/internal/order", "runtime/internal/pool", "runtime/internal/random", "runtime/snapshot",
+	"runtime/internal/agenda", "runtime/internal/ledger", "runtime/internal/names", "runtime/internal/order",
+	"runtime/internal/pool", "runtime/internal/random", "runtime/snapshot",
 	"runtime/address", "runtime/jsontext", "runtime/message", "runtime/frame", "runtime/policy", "runtime/resolver", "runtime/session", "runtime/engine", "runtime/wire",
 }
 
@@ -55,15 +56,18 @@ var mayImport = map[string][]string{
 	"runtime/policy":   {"runtime/address", "runtime/jsontext", "runtime/internal/order"},
 	"runtime/resolver": {
 		"runtime/address", "runtime/jsontext", "runtime/policy",
-		"runtime/internal/agenda", "runtime/internal/names", "runtime/internal/order", "runtime/internal/random", "runtime/snapshot",
+		"runtime/internal/agenda", "runtime/internal/names", "runtime/internal/order", "runtime/internal/random",
+		"runtime/snapshot",
 	},
 	"runtime/session": {
 		"runtime/address", "runtime/frame",
-		"runtime/internal/agenda", "runtime/internal/ledger", "runtime/internal/names", "runtime/internal/order", "runtime/internal/pool", "runtime/internal/random", "runtime/snapshot",
+		"runtime/internal/agenda", "runtime/internal/ledger", "runtime/internal/names", "runtime/internal/order",
+		"runtime/internal/pool", "runtime/internal/random", "runtime/snapshot",
 	},
 	"runtime/engine": {
 		"runtime/address", "runtime/jsontext", "runtime/message", "runtime/frame", "runtime/policy", "runtime/resolver", "runtime/session",
-		"runtime/internal/agenda", "runtime/internal/ledger", "runtime/internal/names", "runtime/internal/order", "runtime/internal/pool", "runtime/internal/random", "runtime/snapshot",
+		"runtime/internal/agenda", "runtime/internal/ledger", "runtime/internal/names", "runtime/internal/order",
+		"runtime/internal/pool", "runtime/internal/random", "runtime/snapshot",
 	},
 	"runtime/wire": machine,
 	"wasm":         machine,

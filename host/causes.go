@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -37,7 +36,7 @@ func registrationError(at string, a stubs.Answered) *Error {
 	}
 	e := &Error{Code: Refused, To: at, Reason: a.Reason, Err: fmt.Errorf("the node answered %d %s", a.Code, a.Text)}
 	switch {
-	case a.Reason == "limit" || strings.Contains(a.Text, "too many"): // older nodes give no reason
+	case a.Reason == "limit":
 		e.Code = TooMany
 	case a.Code == 403 && a.Reason == "":
 		e.Code = NameTaken
@@ -68,7 +67,7 @@ func (o *outbox) rejection(p *posted, code Code, maybe bool) *Error {
 		}
 	case UnsupportedPayload:
 		if c, err := message.ReadContent(p.content); err == nil && c.Form == message.CBOR {
-			e.Err = errors.New("the receiver cannot decode this CBOR value; it may be too old")
+			e.Err = errors.New("the receiver cannot decode this CBOR value")
 		}
 	case NoMessageNode, Expired, NoAnswer:
 		domain := cmp.Or(p.event.To.Domain(), r.domain)

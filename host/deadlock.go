@@ -35,8 +35,8 @@ type deadlocks struct {
 	calls map[*Message][]*call // by the message being handled
 }
 
-// A probe is the message that searches for a cycle. It travels as a response with ID 0, which bypasses waiting messages
-// and which older clients ignore.
+// A probe is the message that searches for a cycle. It travels as a response with ID 0, which bypasses waiting
+// messages.
 type probe struct {
 	Version int    `json:"probe"`
 	Request uint64 `json:"request"` // the ID of the followed request; 0 for a send

@@ -117,20 +117,13 @@ func TestAPeerRestartsWithAnotherEncryptionMode(t *testing.T) {
 }
 
 func TestANodeThatWithholdsPrekeys(t *testing.T) {
-	for name, edit := range map[string]*strings.Replacer{
-		"an earlier release": strings.NewReplacer(`,"prekeys":true`, ""),
-		"a hostile one":      strings.NewReplacer(`"prekey":"`, `"prekey":"","was":"`),
-	} {
-		t.Run(name, func(t *testing.T) {
-			n, seen := startNode(t).tapped(t, edit)
-			bob := n.ready(t, Options{Name: "bob", Listener: echoing})
-			for _, o := range []Options{{Encryption: EncryptionRequire}, {Pins: map[string]string{"bob": bob.URL()}}} {
-				wantError(t, n.ready(t, o).Send(testContext(t), bobsAt, marked), NotEncrypted)
-			}
-			if strings.Contains(seen.String(), marked) {
-				t.Error("the node could read it")
-			}
-		})
+	n, seen := startNode(t).tapped(t, strings.NewReplacer(`"prekey":"`, `"prekey":"","was":"`))
+	bob := n.ready(t, Options{Name: "bob", Listener: echoing})
+	for _, o := range []Options{{Encryption: EncryptionRequire}, {Pins: map[string]string{"bob": bob.URL()}}} {
+		wantError(t, n.ready(t, o).Send(testContext(t), bobsAt, marked), NotEncrypted)
+	}
+	if strings.Contains(seen.String(), marked) {
+		t.Error("the node could read it")
 	}
 }
 

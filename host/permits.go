@@ -61,7 +61,7 @@ func (ps *permits) closed(stub uint64, peer address.Address) {
 }
 
 // nodeConnected asks a node that has connected to confirm all its permits again. A peer that is not confirmed within
-// confirmTimeout is revoked, unless the node is too old to answer.
+// confirmTimeout is revoked.
 func (ps *permits) nodeConnected(domain string) {
 	for _, p := range ps.byPeer {
 		if p.domain != domain {

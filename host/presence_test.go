@@ -45,9 +45,7 @@ func TestPresence(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer alice.layers.port.Watch(func(change layer.Change) {
-			if change == layer.Reset {
-				t.Error("a peer's presence has woken the rooms and consumers")
-			}
+			t.Errorf("a peer's presence has woken the rooms and consumers: %s", change)
 		})()
 		bob.Close()
 		told("disconnected", "no-such-runtime")

@@ -71,7 +71,7 @@ type RoomLogItem struct {
 	ID string
 
 	// These fields describe an entry.
-	Time   time.Time // when the node stored it; zero unless Stored, and from a node up to 0.5.0
+	Time   time.Time // when the node stored it; zero unless Stored
 	User   string    // verified by the node; empty if anonymous
 	Own    bool      // the entry was appended through this RoomLog
 	Stored bool      // false if the entry came directly from its writer, so the node may still refuse it

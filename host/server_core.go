@@ -39,6 +39,9 @@ func (s *serverCore) Step(now engine.Instant, events ...engine.Event) ([]engine.
 		if e, ok := effect.(*engine.PresenceChanged); ok && s.hooks.Presence != nil {
 			s.hooks.Presence(e.Peer.String(), e.Status == "live")
 		}
+		if e, ok := effect.(*engine.SessionReset); ok && e.Reason == session.Outdated && s.hooks.Outdated != nil {
+			s.hooks.Outdated(e.Peer)
+		}
 	}
 	return effects, nil
 }

@@ -54,7 +54,7 @@ func TestLoginsGoBeforeUpgradesAsTheNodeCatchesUp(t *testing.T) {
 	})
 }
 
-// A released page has one deadline for both steps, and the wait for its upgrade may have used most of it.
+// A client may have one deadline for both steps, and the wait for its upgrade may have used most of it.
 func TestPromptLoginDoesNotWaitAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newAdmission(time.Sleep)

@@ -50,8 +50,6 @@ type client struct {
 	session   atomic.Pointer[session]    // the runtime's session with the node; nil before the open request
 	login     atomic.Pointer[auth.Login] // stored before session, so a client with a session has a login
 
-	wantsRecheck atomic.Bool // the client asked for notices of lost state
-
 	// stamp is the directory's clock at this client's open request. In a cluster, it decides which of two connections
 	// of one runtime is the newer. Only the reader goroutine sets it.
 	stamp      uint64

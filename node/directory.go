@@ -43,7 +43,7 @@ type announcement struct {
 	Internal  bool             `json:"internal,omitzero"`
 	Returning bool             `json:"returning,omitzero"`
 	Measured  bool             `json:"measured,omitzero"` // the node sends the socket's progress
-	Notifies  bool             `json:"notifies,omitzero"` // with Internal: its services call Recheck
+	Notifies  bool             `json:"notifies,omitzero"` // as Internal; only release 0.9.0 reads it. protocol(1)
 	Prekey    string           `json:"prekey,omitzero"`
 	Login     auth.RemoteLogin `json:"login"`
 	// SocketAge is the time from the upgrade to the login. Unlike a time of day, it needs no common clock.

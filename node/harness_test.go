@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -162,13 +163,14 @@ func (w *world) httpClient() *http.Client {
 
 // user is a client with a socket.
 type user struct {
-	t     testing.TB
-	world *world
-	conn  *websocket.Conn
-	nonce string
-	key   *identity.Key
-	url   string // of its runtime
-	token string
+	readsNotices bool // next returns the notices of lost state too
+	t            testing.TB
+	world        *world
+	conn         *websocket.Conn
+	nonce        string
+	key          *identity.Key
+	url          string // of its runtime
+	token        string
 }
 
 type packet struct {
@@ -254,7 +256,7 @@ func (u *user) openMessage(kind, token string) string {
 		from += "/" + token
 	}
 	return `{"id":1,"type":"` + kind + `","from":"` + from + `","to":"mn:/session","body":{"key":"` + proof.Key +
-		`","signature":"` + proof.Signature + `","nonce":"` + proof.Nonce + `"}}`
+		`","signature":"` + proof.Signature + `","nonce":"` + proof.Nonce + `","protocol":2}}`
 }
 
 func (u *user) send(text string) {
@@ -292,6 +294,9 @@ func (u *user) next() fields {
 	var m fields
 	if err := json.Unmarshal(p.bytes, &m); err != nil {
 		u.t.Fatalf("%s: %v", p.bytes, err)
+	}
+	if bytes.HasSuffix(p.bytes, []byte(`"body":{"notifies":true}}`)) && !u.readsNotices {
+		return u.next()
 	}
 	return m
 }

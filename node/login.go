@@ -90,8 +90,8 @@ func (t *routeTable) lastLogin(runtime address.Address) (login *auth.Login, inFo
 }
 
 // announceRevoked tells the peers of a runtime to close their direct connections to it. Like reviewDirect, it reaches
-// only the peers that this node has seen. It complements peerWatches, which covers neither peers that are still
-// connecting nor clients up to version 0.4.0. mu is held. compat(0.4.0)
+// only the peers that this node has seen. It complements peerWatches, which does not cover peers that are still
+// connecting. mu is held.
 func (t *routeTable) announceRevoked(r *route) {
 	peers := map[*client]struct{}{}
 	for c := range r.named {

@@ -10,6 +10,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/protocol"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/refusal"
@@ -48,10 +49,11 @@ func (sc *sessionControl) handshake() {
 	c := sc.client
 	body := message.AppendString([]byte(`{"nonce":`), sc.nonce)
 	body = message.AppendString(append(body, `,"domain":`...), c.node.config.Domain)
-	body = append(body, `,"prekeys":true,"permits":true`...)
+	body = strconv.AppendInt(append(body, `,"protocol":`...), protocol.Number, 10)
+	body = message.AppendString(append(body, `,"run":`...), c.node.runID)
+	body = append(body, `,"prekeys":true,"permits":true,"recheck":true`...) // protocol(1)
 	if !c.socket.inProcess() {
-		body = append(body, `,"marks":true,"recheck":true`...)
-		body = message.AppendString(append(body, `,"run":`...), c.node.runID)
+		body = append(body, `,"marks":true`...)
 		body = appendServiceEntry(c.node, body)
 		body = appendTopicService(c.node, body)
 	}
@@ -126,7 +128,8 @@ type openBody struct {
 	Announce  bool   `json:"announce"`
 	Marks     bool   `json:"marks"`
 	Echoes    bool   `json:"echoes"`
-	Recheck   bool   `json:"recheck"`
+	Protocol  int    `json:"protocol"`
+	Recheck   bool   `json:"recheck"` // protocol(1)
 	Prekey    string `json:"prekey"`
 	OrOpen    bool   `json:"orOpen"` // a re-open counts as an open if its session is gone
 }
@@ -164,9 +167,11 @@ func (sc *sessionControl) open(e *message.Envelope) *refusal.Error {
 		c.socket.enableHeartbeats()
 	}
 	c.progress.enable(body.Announce, body.Marks)
-	c.wantsRecheck.Store(body.Recheck)
-	sc.awaitTurn()
 	signed := body.Key != "" || body.Signature != ""
+	if signed && c.usesFrames && body.protocol() < protocol.Oldest { // other clients speak reTHINK's protocol
+		return errOldClient
+	}
+	sc.awaitTurn()
 	if signed {
 		if err := sc.verify(body, runtime); err != nil {
 			return err
@@ -193,7 +198,7 @@ func (sc *sessionControl) open(e *message.Envelope) *refusal.Error {
 	if e.Type == message.ReOpen {
 		refused = c.node.routes.reopen(request, token)
 	}
-	if e.Type == message.Open || refused != nil && body.OrOpen {
+	if e.Type == message.Open || refused != nil && refused != errOldClient && body.OrOpen {
 		refused = c.node.routes.open(request)
 	}
 	if refused != nil {

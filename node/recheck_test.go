@@ -1,7 +1,6 @@
 package node
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/hyroute/hyroute/identity"
@@ -9,12 +8,9 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// enterWithNotices opens a new runtime that asks for notices of lost state.
-func (w *world) enterWithNotices(notifies bool) *user {
-	w.t.Helper()
-	u := w.dial(true)
-	u.send(strings.Replace(u.openMessage("open", ""), `"body":{`, `"body":{"recheck":true,`, 1))
-	u.expectBody("notifies", notifies)
+func (w *world) enterForNotices() *user {
+	u := w.enter()
+	u.readsNotices = true
 	return u
 }
 
@@ -24,7 +20,7 @@ func TestClientsHearOfEachStartAndEndOfAService(t *testing.T) {
 	own, err := key.RuntimeURL(domain)
 	check(t, err)
 	a, b, c := newCluster(t, func(c *Config) { c.Auth = auth.New(nil, auth.Options{Internal: own}) })
-	near, far, released := a.enterWithNotices(true), b.enterWithNotices(true), b.enter()
+	near, far := a.enterForNotices(), b.enterForNotices()
 	expectNotices := func() {
 		t.Helper()
 		near.expectBody("notifies", true)
@@ -43,14 +39,14 @@ func TestClientsHearOfEachStartAndEndOfAService(t *testing.T) {
 
 	a.enter().announced().drop()
 	a.node.mesh.Sync()
-	for _, u := range []*user{near, far, released} {
+	for _, u := range []*user{near, far} {
 		u.quiet()
 	}
 }
 
 func TestRecheckReachesOneClientAtAnyNode(t *testing.T) {
 	a, b, _ := newCluster(t, nil)
-	u, other := a.enterWithNotices(true).announced(), a.enterWithNotices(true)
+	u, other := a.enterForNotices().announced(), a.enterForNotices()
 	runtime, err := address.Parse(u.url)
 	check(t, err)
 	for _, w := range []*world{a, b} {
@@ -58,17 +54,6 @@ func TestRecheckReachesOneClientAtAnyNode(t *testing.T) {
 		u.expectBody("notifies", true)
 	}
 	other.quiet()
-}
-
-func TestClientsPollWhileAServiceIsAtAReleasedNode(t *testing.T) {
-	a, b, _ := newCluster(t, nil)
-	u := a.enterWithNotices(true)
-	const service = "runtime://" + domain + "/service"
-	b.node.directory.runtimes.Set(service, `{"stamp":1,"connected":true,"internal":true}`)
-	u.expectBody("notifies", false)
-	a.enterWithNotices(false)
-	b.node.directory.runtimes.Set(service, "")
-	u.expectBody("notifies", true)
 }
 
 func TestWatchConnectionsSeesAllNodes(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
 )
 
-// remoteGauge returns the gauge of a new socket at another node. Nodes up to 0.5.0 measure none. compat(0.5.0)
+// remoteGauge returns the gauge of a new socket at another node.
 func remoteGauge(measured bool) *pacing.Gauge {
 	gauge := new(pacing.Gauge)
 	if !measured {
@@ -21,7 +21,7 @@ func remoteGauge(measured bool) *pacing.Gauge {
 type progressRecord struct {
 	Stamp            uint64
 	Still, RoundTrip time.Duration
-	ValidFor         time.Duration // compat(0.6.0): such a node forgets Rate and Limit afterwards
+	_                int64 // a field of the record that nobody reads. protocol(1)
 	Rate, Limit      int64
 }
 
@@ -29,7 +29,7 @@ type progressRecord struct {
 func shareProgress(m *mesh.Mesh, stamp uint64, p pacing.Progress) {
 	fields := progressRecord{
 		Stamp: stamp, Still: min(time.Since(p.MovedAt), time.Hour), RoundTrip: p.RoundTrip,
-		ValidFor: time.Hour, Rate: int64(p.Rate), Limit: int64(p.Limit),
+		Rate: int64(p.Rate), Limit: int64(p.Limit),
 	}
 	record, _ := binary.Append(nil, binary.BigEndian, fields) // the type has a fixed size
 	m.Broadcast(mesh.SocketProgress, record)

@@ -295,6 +295,10 @@ func (t *routeTable) reopen(o *openRequest, token string) *refusal.Error {
 		t.mu.Unlock()
 		return refusal.New(500, "Reconnection fail. Incorrect runtime token!")
 	}
+	if r.session.outdated.Load() {
+		t.mu.Unlock()
+		return errOldClient
+	}
 	previous := r.client.Load()
 	r.session.present()
 	t.attach(r, o, "")
@@ -319,7 +323,7 @@ func (t *routeTable) attach(r *route, o *openRequest, token string) {
 	r.localPrekey.Store(&prekey)
 	r.gauge.Store(c.progress.Gauge())
 	t.bindLogin(r, o.login)
-	body := t.node.rechecks.addToAnswer(c, c.control.openedBody(r.url, token))
+	body := addNotifies(c, c.control.openedBody(r.url, token))
 	c.out.textFirst(response(&o.question, body), func() { r.client.Store(c) })
 	t.node.directory.attach(r, c)
 	t.node.connections.opened(r, c.returning.Load())

@@ -163,24 +163,6 @@ func chunkFrame(t *testing.T, number uint64) []byte {
 	return append(head, make([]byte, 16_000)...)
 }
 
-func TestAFrameThatIsStillOnItsWayIsNotSentAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q, from := newPacedBuffer(t, Limits{}), &route{}
-		send := func(times int) (forwarded int) {
-			for i := range uint64(4 * times) {
-				q.frame(from, "", chunkFrame(t, 1+i%4))
-			}
-			return len(slices.Concat(q.readAll(pacing.SlowestRate)...)) / 16_000
-		}
-		if n := send(4); n != 4 {
-			t.Errorf("%d frames were forwarded, want 4", n)
-		}
-		if n := send(1); n != 4 {
-			t.Errorf("%d frames were forwarded after the first copies had arrived, want 4", n)
-		}
-	})
-}
-
 func TestAPageIsToldOfAMessageThatTakesLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newPacedBuffer(t, Limits{})

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/budget"
@@ -24,6 +25,8 @@ type session struct {
 	route  *route
 	token  string // the runtimeToken that a re-open must present
 	signed bool   // the open had a valid signature
+
+	outdated atomic.Bool // see Node.RefuseOutdated
 
 	mu        sync.Mutex
 	over      bool                       // the session has ended

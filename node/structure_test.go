@@ -32,7 +32,7 @@ var parts = map[string][]string{
 	"node": {
 		"tasks", "socketTable", "routeTable", "allocationTable", "wakeups", "catalogue", "directory",
 		"forwarder", "socket", "sendBuffer", "relay", "router", "requests", "backlog", "sessionControl", "settings",
-		"peerWatches", "pacer", "repeatFilter", "socketProgress", "heldMessages", "connectionWatch", "recheckNotifier",
+		"peerWatches", "pacer", "socketProgress", "heldMessages", "connectionWatch", "recheckNotifier",
 		"admission", "lagMeter", "liveness",
 	},
 	"registry": {"expiry"},

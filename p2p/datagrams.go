@@ -24,8 +24,8 @@ const (
 )
 
 // datagramChannel has a connection's unordered and unreliable data channels. Each side opens one for its own sending,
-// because the opener chooses the reliability. Both are read, because a peer of 0.7.0 may send on either. They are not
-// pre-negotiated, because pion makes such a channel reliable and ordered.
+// because the opener chooses the reliability. They are not pre-negotiated,
+// because pion makes such a channel reliable and ordered.
 type datagramChannel struct {
 	mu       sync.Mutex
 	mayOpen  bool // the peer reads datagrams, and this side has no channel yet

@@ -37,7 +37,7 @@ func (r *relay) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	defer conn.CloseNow()
 	conn.SetReadLimit(stubs.MaxMessage)
 	ctx := request.Context()
-	hello := message.Envelope{Type: message.Handshake, From: "mn:/session", To: "mn:/client", Body: []byte(`{"nonce":"` + identity.Nonce() + `","domain":"a.example"}`)}
+	hello := message.Envelope{Type: message.Handshake, From: "mn:/session", To: "mn:/client", Body: []byte(`{"nonce":"` + identity.Nonce() + `","domain":"a.example","protocol":2}`)}
 	conn.Write(ctx, websocket.MessageText, hello.Append(nil))
 	var self string
 	names := map[uint64]string{}

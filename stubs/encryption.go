@@ -82,7 +82,7 @@ func (o relayOutput) Forward(handle uint64, pieces [][]byte) error {
 		trailer = frame.TrailerSize(pieces[0])
 	}
 	asksAnswer := size > 0 && (size-trailer > frame.HeadSize(pieces[0]) || frame.HasPing(pieces[0]))
-	o.link.watchdog.sentFrame(size, asksAnswer)
+	o.link.watchdog.sentFrame(asksAnswer)
 	return o.link.queue.put(websocket.MessageBinary, envelope...)
 }
 

@@ -52,7 +52,7 @@ func TestSilentClusterNodeIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, events := newScripted(t, func(p *peer) {
 			p.say(0, message.Handshake, "mn:/session", "mn:/client",
-				`{"nonce":"`+p.nonce+`","domain":"`+testDomain+`","silence":2500}`)
+				`{"nonce":"`+p.nonce+`","domain":"`+testDomain+`","protocol":2,"silence":2500}`)
 			open, ok := p.read()
 			if !ok {
 				return // the spare

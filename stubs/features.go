@@ -2,17 +2,13 @@ package stubs
 
 import "github.com/hyroute/hyroute/runtime/address"
 
-// nodeFeatures is what a node can do, as its handshake says. web/src/transport/node-features.ts has the same list.
+// nodeFeatures is what a node says of itself in its handshake. web/src/transport/node-features.ts has the same list.
 type nodeFeatures struct {
-	Prekeys bool // it stores prekeys
-	Permits bool // it answers WatchPeer
-	Marks   bool // it echoes marks, reports backlogs, and answers while a long upload arrives. compat(0.5.0)
-	Recheck bool // it offers notices of lost state. compat(0.6.0)
+	Protocol int
+	Marks    bool   // it measures the socket, which it does unless that is within its process
+	Run      string // identifies its process
 
-	// Run identifies its process. With that, a re-open counts as an open if its session is gone. compat(0.5.0)
-	Run string
-
-	// Topics is the address of its own service for plain subscriptions, in a cluster. compat(0.8.0)
+	// Topics is the address of its own service for plain subscriptions, in a cluster.
 	Topics, TopicsPrekey string
 }
 

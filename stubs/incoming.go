@@ -116,7 +116,7 @@ func (l *link) ofNode(e message.Envelope) {
 	}
 	if e.From == "mn:/session" && e.ID == probeID {
 		l.lookupAnswered(e.Body)
-		return // older nodes answer a probe with 400, which also shows that the socket works
+		return
 	}
 	if e.From == "mn:/session" && e.ID == refreshID {
 		l.refresher.answered(e.Body)

@@ -13,6 +13,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/protocol"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -310,7 +311,7 @@ func (n *Node) put(kind websocket.MessageType, pieces ...[]byte) error {
 	if l == nil {
 		return ErrNotLive
 	}
-	l.watchdog.sentText(lengths(pieces))
+	l.watchdog.expectAnswer()
 	return l.queue.put(kind, pieces...)
 }
 
@@ -349,10 +350,7 @@ func (n *Node) proof(s *Socket, token, prekey string) ([]byte, error) {
 		Prekey    string `json:"prekey,omitempty"`
 		Marks     bool   `json:"marks,omitempty"`
 		Echoes    bool   `json:"echoes,omitempty"`
-		Recheck   bool   `json:"recheck,omitempty"`
-		OrOpen    bool   `json:"orOpen,omitempty"`
-	}{
-		p.Key, p.Signature, p.Nonce, token, s.silence > 0, prekey,
-		s.node.Marks, s.node.Marks, s.node.Recheck, s.node.Run != "",
-	})
+		Protocol  int    `json:"protocol"`
+		OrOpen    bool   `json:"orOpen"`
+	}{p.Key, p.Signature, p.Nonce, token, s.silence > 0, prekey, s.node.Marks, s.node.Marks, protocol.Number, true})
 }

@@ -110,10 +110,7 @@ func TestReopen(t *testing.T) {
 				<-drop
 				return
 			}
-			p.say(e.ID, message.Response, "mn:/session", e.From, `{"code":500,"desc":"Reconnection fail. Incorrect runtime token!"}`)
-			if e, _ := p.read(); e.Type != message.Open {
-				t.Errorf("after the refusal: %+v", e)
-			}
+			p.say(e.ID, message.Response, "mn:/session", e.From, taken) // a new session
 			p.drain()
 		})
 		n, events := s.stub()
@@ -204,7 +201,11 @@ func TestAttemptsThatFail(t *testing.T) {
 		"wrong domain":   {func(p *peer) { p.handshake("b.example"); p.drain() }, Subprotocol, Changed{Status: Failed, Reason: "wrong-domain"}},
 		"no subprotocol": {func(p *peer) { p.drain() }, "other", Changed{Status: Failed, Reason: "unsupported-node"}},
 		"silence":        {func(p *peer) { p.drain() }, Subprotocol, Changed{Status: Disconnected, Reason: "timed-out"}},
-		"no handshake":   {func(p *peer) { p.say(1, message.Ping, "mn:/session", "mn:/client", ""); p.drain() }, Subprotocol, Changed{Status: Disconnected, Reason: "unreachable"}},
+		"older node": {func(p *peer) {
+			p.say(0, message.Handshake, "mn:/session", "mn:/client", `{"nonce":"`+p.nonce+`","domain":"a.example","recheck":true}`)
+			p.drain()
+		}, Subprotocol, Changed{Status: Failed, Reason: "unsupported-node"}},
+		"no handshake": {func(p *peer) { p.say(1, message.Ping, "mn:/session", "mn:/client", ""); p.drain() }, Subprotocol, Changed{Status: Disconnected, Reason: "unreachable"}},
 		"no JSON": {func(p *peer) {
 			p.conn.Write(context.Background(), websocket.MessageText, []byte("{"))
 			p.drain()

@@ -27,7 +27,7 @@ type watchBody struct {
 
 // WatchPeer asks the node whether the peer of a direct connection may send as user, or as any user if user is nil. The
 // node answers with Permitted or Revoked, at once and after each change, until this connection ends. WatchPeer returns
-// false if the request cannot be sent, or if the node is of version 0.4.0 or older and cannot answer. compat(0.4.0)
+// false if the request cannot be sent.
 func (n *Node) WatchPeer(peer address.Address, user *string, permit string) bool {
 	return n.sendWatch(message.Subscribe, watchBody{Peer: peer.String(), User: user, Permit: permit})
 }
@@ -39,7 +39,7 @@ func (n *Node) UnwatchPeer(peer address.Address) {
 
 func (n *Node) sendWatch(kind message.Type, body watchBody) bool {
 	l := n.current()
-	if l == nil || !l.socket.node.Permits {
+	if l == nil {
 		return false
 	}
 	text, _ := json.Marshal(body) // cannot fail: the body has only strings

@@ -20,11 +20,10 @@ const (
 
 // A probe asks the node for a sign of life, and opens a spare socket if none comes. Its times are the watchdog's.
 type probe struct {
-	watchdog  *watchdog
-	reason    probeReason
-	began     time.Duration
-	wait      time.Duration // for the answer, if the spare works
-	busyUntil time.Duration // when the uploads that are ahead of the probe have ended
+	watchdog *watchdog
+	reason   probeReason
+	began    time.Duration
+	wait     time.Duration // for the answer, if the spare works
 
 	dialAt   time.Duration
 	dialling bool
@@ -45,7 +44,6 @@ type spareSocket struct {
 
 func newProbe(d *watchdog, reason probeReason) *probe {
 	p := &probe{watchdog: d, reason: reason, began: d.now(), wait: d.probeWait(reason)}
-	p.busyUntil = time.Duration(d.busyUntil.Load())
 	p.opened = make(chan spareSocket, 1)
 	pause := p.sparePause()
 	if reason == idleSilence { // a node that pauses would otherwise get a spare from each of its clients
@@ -95,7 +93,7 @@ func (p *probe) awaitVerdict(ctx context.Context) (dead bool) {
 		case s := <-p.opened:
 			// Allow the response as much additional time as the spare's handshake took.
 			p.spare = s.Socket
-			p.spareDue = max(p.busyUntil, d.now()+s.took)
+			p.spareDue = d.now() + s.took
 			p.lastChanceEnd = 0
 		case <-d.alarms:
 			d.recheck = true
@@ -141,16 +139,15 @@ func (p *probe) due() time.Duration {
 	case p.spare != nil:
 		return max(p.began+p.wait, p.spareDue)
 	case p.reason == urgent, p.watchdog.heartbeats, p.refused.Load():
-		return max(p.began+max(p.wait, giveUpAfter), p.busyUntil)
+		return p.began + max(p.wait, giveUpAfter)
 	}
-	return max(p.began+giveUpOnHang, p.busyUntil)
+	return p.began + giveUpOnHang
 }
 
 // answered handles data from the node. tick is when this goroutine should have run at the latest.
 func (p *probe) answered(tick time.Duration) {
 	d := p.watchdog
 	// The JSON messages that were sent before the probe have probably arrived too.
-	d.busyUntil.Add(-int64(max(0, p.busyUntil-d.now())))
 	if !p.paused && d.now() < tick+redialPause {
 		d.learn(d.now() - p.began)
 	}

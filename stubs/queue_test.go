@@ -20,7 +20,7 @@ func TestLoneMessagesToAFullSocket(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		conn, _ := websocket.Accept(w, r, &websocket.AcceptOptions{Subprotocols: []string{Subprotocol}})
 		handshake := `{"id":1,"type":"handshake","from":"mn:/session","to":"mn:/client",` +
-			`"body":{"nonce":"n","domain":"a.example"}}`
+			`"body":{"nonce":"n","domain":"a.example","protocol":2}}`
 		_ = conn.Write(t.Context(), websocket.MessageText, []byte(handshake))
 		accepted <- conn
 	}))

@@ -12,6 +12,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/protocol"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -119,7 +120,7 @@ func (p *peer) say(id uint64, kind message.Type, from, to, body string) {
 }
 
 func (p *peer) handshake(domain string) {
-	body, _ := json.Marshal(map[string]string{"nonce": p.nonce, "domain": domain})
+	body, _ := json.Marshal(map[string]any{"nonce": p.nonce, "domain": domain, "protocol": protocol.Number})
 	p.say(0, message.Handshake, "mn:/session", "mn:/client", string(body))
 }
 

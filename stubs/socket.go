@@ -13,6 +13,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/hyroute/hyroute/internal/nonblocking"
+	"github.com/hyroute/hyroute/internal/protocol"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -32,8 +33,8 @@ const attemptTime = 15 * time.Second
 // maxDomain limits the length of the domain in a node's handshake.
 const maxDomain = 256
 
-// ErrUnsupportedNode means that a WebSocket server answered but does not speak this protocol.
-var ErrUnsupportedNode = errors.New("stubs: the server does not select the subprotocol " + Subprotocol)
+// ErrUnsupportedNode means that a WebSocket server answered, but is no node or too old a one.
+var ErrUnsupportedNode = errors.New("unsupported node")
 
 // Socket is a WebSocket on which the node's handshake message has arrived.
 type Socket struct {
@@ -78,11 +79,15 @@ func dialOne(ctx context.Context, node string, dial DialFunc) (*Socket, error) {
 	conn.SetReadLimit(MaxMessage + readSlack)
 	if conn.Subprotocol() != Subprotocol {
 		s.Close()
-		return nil, fmt.Errorf("%w: %s", ErrUnsupportedNode, node)
+		return nil, fmt.Errorf("%w: %s does not select the subprotocol %s", ErrUnsupportedNode, node, Subprotocol)
 	}
 	if err := s.handshake(ctx); err != nil {
 		s.Close()
 		return nil, fmt.Errorf("stubs: handshake of %s: %w", node, err)
+	}
+	if s.node.Protocol < protocol.Number {
+		s.Close()
+		return nil, fmt.Errorf("%w: %s", ErrUnsupportedNode, protocol.OldNode(node))
 	}
 	return s, nil
 }

@@ -29,7 +29,6 @@ type timeline struct {
 	Silence, Until int
 	Refused        int // the time until the re-open was refused
 	RoundTrip      int
-	Marks          bool // the node shows the progress of uploads
 	Events         [][3]any
 	Answers, Dials []int
 	readerIsLate   bool // answers have arrived at once, and their times say when they are read
@@ -51,7 +50,7 @@ func (line timeline) play(t *testing.T, delay time.Duration) (got outcome, learn
 	})
 	began := time.Now()
 	now := func() int { return int(time.Since(began).Round(time.Millisecond).Milliseconds()) }
-	d := newWatchdog(&Socket{wire: &wire{}, silence: ms(line.Silence), node: nodeFeatures{Marks: line.Marks}}, delay)
+	d := newWatchdog(&Socket{wire: &wire{}, silence: ms(line.Silence)}, delay)
 	d.roundTrip = func() time.Duration { return ms(line.RoundTrip) }
 	d.spread = idleSpareSpread / 2
 	d.reopenRefused(ms(line.Refused))
@@ -86,12 +85,12 @@ func (line timeline) play(t *testing.T, delay time.Duration) (got outcome, learn
 	for _, e := range line.Events {
 		size := int(e[2].(float64))
 		time.AfterFunc(ms(int(e[0].(float64))), map[string]func(){
-			"frame": func() { d.sentFrame(size, true) },
-			"ack":   func() { d.sentFrame(size, false) },
-			"text":  func() { d.sentText(size) },
+			"frame": func() { d.sentFrame(true) },
+			"ack":   func() { d.sentFrame(false) },
+			"text":  d.expectAnswer,
 			"acks": func() {
 				for range size {
-					d.sentFrame(20, false)
+					d.sentFrame(false)
 				}
 			},
 			"heard": hear, "suspect": d.suspect,
@@ -187,14 +186,14 @@ func TestWatchdogLearnsFromSocketsThatDieYoung(t *testing.T) {
 	})
 }
 
-// answerProbes does as a released node does, until the socket ends or mute is set.
+// answerProbes answers until the socket ends or mute is set.
 func (p *peer) answerProbes(mute *atomic.Bool) {
 	for e, ok := p.read(); ok; e, ok = p.read() {
 		if mute.Load() {
 			<-p.over
 			return
 		}
-		p.say(e.ID, message.Response, e.To, e.From, `{"code":400,"desc":"type: expected open, re-open or close"}`)
+		p.say(e.ID, message.Response, e.To, e.From, `{"code":200}`)
 	}
 }
 
@@ -203,10 +202,11 @@ func TestDeadSocketIsReplacedByItsSpare(t *testing.T) {
 		var mute atomic.Bool
 		var sockets atomic.Int32
 		n, events := newScripted(t, func(p *peer) {
-			sockets.Add(1)
-			p.handshake(testDomain)
-			p.open(taken)
-			p.answerProbes(&mute)
+			first := sockets.Add(1) == 1
+			if p.handshake(testDomain); first {
+				p.open(taken)
+			}
+			p.answerProbes(&mute) // and the re-open
 		}).stub()
 		n.Connect()
 		next[Opened](t, events)
@@ -240,11 +240,7 @@ func TestABusyRestartedNodeGetsNoSpareSocket(t *testing.T) {
 				return
 			}
 			for e, ok := p.read(); ok; e, ok = p.read() {
-				body := `{"code":500}`
-				if e.Type == message.Open {
-					body = taken
-				}
-				time.AfterFunc(2*time.Second, func() { p.say(e.ID, message.Response, e.To, e.From, body) })
+				time.AfterFunc(2*time.Second, func() { p.say(e.ID, message.Response, e.To, e.From, taken) })
 			}
 		}).stub()
 		n.Connect()
@@ -252,6 +248,7 @@ func TestABusyRestartedNodeGetsNoSpareSocket(t *testing.T) {
 		status(t, events, Disconnected)
 		n.Connect()
 		next[Opened](t, events)
+		n.current().watchdog.expectAnswer() // as after a send
 		if time.Sleep(5 * time.Second); sockets.Load() != 2 {
 			t.Errorf("%d sockets, want one before the restart and one after", sockets.Load())
 		}

@@ -74,7 +74,7 @@ func (c *nativeClient) open(ctx context.Context) error {
 	}
 	c.runtime = url.String()
 	return c.request("open", "mn:/session", object{
-		"key": proof.Key, "signature": proof.Signature, "nonce": proof.Nonce, "heartbeat": true,
+		"key": proof.Key, "signature": proof.Signature, "nonce": proof.Nonce, "heartbeat": true, "protocol": 2,
 	})
 }
 

@@ -127,7 +127,7 @@ func apiRefusal(response *http.Response, body []byte) error {
 	case status == http.StatusNotFound && (refusal.Code == "" || refusal.Reason == "unsupported"):
 		return errNoAPI
 	case status == http.StatusNotFound && refusal.Reason == "bad-request", status == http.StatusMethodNotAllowed:
-		return fmt.Errorf("the node has no route %s: it is too old, or a proxy has changed the path",
+		return fmt.Errorf("the node has no route %s: it is older than this command, or a proxy has changed the path",
 			terminal.Line(response.Request.URL.EscapedPath()))
 	case status == http.StatusForbidden && !removes:
 		return fmt.Errorf("%w: %s", errForbidden, text)

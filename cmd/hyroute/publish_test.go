@@ -13,7 +13,6 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/hyroute/hyroute/host"
-	"github.com/hyroute/hyroute/internal/sendbatch"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
 	"github.com/hyroute/hyroute/internal/textfile"
@@ -121,31 +120,6 @@ func TestPublishStoresNothingAfterARefusedLine(t *testing.T) {
 	lines := append(numberedLines(3), large, "small")
 	expectExit(t, exitFailed, `"confirmed":3`, strings.Join(lines, "\n"), "publish", "--queue=a", "--json", "--node", node)
 	expectExit(t, 0, `"waiting":4`, "", "queues", "--json", "--node", node)
-}
-
-func TestPublishSendsSingleLinesToANodeWithoutBatches(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var got []string
-		refusals := 0
-		old := func(_ context.Context, value any, _ ...host.Properties) error {
-			time.Sleep(time.Second)
-			batch, isBatch := value.(*sendbatch.Batch)
-			if isBatch && batch.SendID == "" {
-				refusals++
-				return &host.Error{Code: host.Refused, Reason: "unsupported", Answer: &host.Message{}, Err: errors.New("old")}
-			}
-			if isBatch {
-				value = batch.Values[0]
-			}
-			got = append(got, value.(string))
-			return nil
-		}
-		lines := numberedLines(5)
-		confirmed, err := publishLines(t, old, lines)
-		if err != nil || confirmed != 5 || refusals != 1 || !slices.Equal(got, lines) {
-			t.Error(confirmed, err, refusals, got)
-		}
-	})
 }
 
 func TestPublishReadsUTF16(t *testing.T) {

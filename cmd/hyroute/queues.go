@@ -73,7 +73,7 @@ func listedName(s host.DestinationState) string {
 }
 
 // listedNameWithID appends the subscription's ID to its name, to distinguish subscriptions that different clients gave
-// the same name. Older nodes send no ID.
+// the same name. Queues and topics have no ID.
 func listedNameWithID(s host.DestinationState) string {
 	if s.ID == "" {
 		return listedName(s)

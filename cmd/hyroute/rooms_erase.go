@@ -29,7 +29,7 @@ func eraseCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			answer, err := askLogService(c.Context(), r, q, "erase", "erasing")
+			answer, err := askLogService(c.Context(), r, q, "erase")
 			if err = errors.Join(err, r.Close(), closeTrace()); err != nil {
 				return err
 			}

@@ -258,32 +258,12 @@ tests:
               summary: Deleted logs of hyroute still take 100MiB
               description: Read the queue owner's log, and see "Disk space" in docs/durability.md.
 
-  - name: a raised format is reported for an hour
-    interval: 1m
-    input_series:
-      - series: 'hyroute_storage_format_info{job="hyroute", instance="a", format="2", oldest_release="0.3.0"}'
-        values: 1x9 stale
-      - series: 'hyroute_storage_format_info{job="hyroute", instance="a", format="3", oldest_release="0.4.0"}'
-        values: _x10 1x80
-    alert_rule_test:
-      - {alertname: HyrouteFormatRaised, eval_time: 9m}
-      - alertname: HyrouteFormatRaised
-        eval_time: 12m
-        exp_alerts:
-          - exp_labels: {severity: info, job: hyroute, format: 3, oldest_release: 0.4.0}
-            exp_annotations:
-              summary: hyroute cannot be rolled back to a release before 0.4.0
-              description: The stored format has changed in the last hour. See "Downgrading" in docs/upgrading.md.
-      - {alertname: HyrouteFormatRaised, eval_time: 75m}
-
   - name: two releases stay side by side, until the upgrade is finished
     interval: 1m
     input_series:
       - {series: 'hyroute_storage_format_info{job="hyroute", instance="a", release="0.6.0"}', values: 1x80}
       - {series: 'hyroute_storage_format_info{job="hyroute", instance="b", release="0.5.0"}', values: 1x69 stale}
       - {series: 'hyroute_storage_format_info{job="hyroute", instance="b", release="0.6.0"}', values: _x70 1x10}
-      - {series: 'hyroute_journal_bytes{job="hyroute", instance="a"}', values: 0x80}
-      - {series: 'hyroute_journal_bytes{job="hyroute", instance="b"}', values: 0x80}
     alert_rule_test:
       - {alertname: HyrouteMixedReleases, eval_time: 59m}
       - alertname: HyrouteMixedReleases
@@ -292,23 +272,8 @@ tests:
           - exp_labels: {severity: warning, job: hyroute}
             exp_annotations:
               summary: The nodes of hyroute run different releases
-              description: Finish the upgrade or the rollback. Features that raise the stored format wait until then.
+              description: Finish the upgrade, before you upgrade the clients.
       - {alertname: HyrouteMixedReleases, eval_time: 72m}
-
-  - name: a release that does not name itself stays beside a later one
-    interval: 1m
-    input_series:
-      - {series: 'hyroute_storage_format_info{job="hyroute", instance="a", release="0.5.0"}', values: 1x70}
-      - {series: 'hyroute_journal_bytes{job="hyroute", instance="a"}', values: 0x70}
-      - {series: 'hyroute_journal_bytes{job="hyroute", instance="b"}', values: 0x70}
-    alert_rule_test:
-      - alertname: HyrouteMixedReleases
-        eval_time: 61m
-        exp_alerts:
-          - exp_labels: {severity: warning, job: hyroute}
-            exp_annotations:
-              summary: The nodes of hyroute run different releases
-              description: Finish the upgrade or the rollback. Features that raise the stored format wait until then.
 
   - name: one certificate enters its last week and is renewed, while another expires
     interval: 1m

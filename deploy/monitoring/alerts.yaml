@@ -143,23 +143,10 @@ groups:
 
   - name: hyroute-releases
     rules:
-      - alert: HyrouteFormatRaised
-        expr: >-
-          group by (job, format, oldest_release) (hyroute_storage_format_info)
-          and on (job) count by (job) (group by (job, format) (last_over_time(hyroute_storage_format_info[1h]))) > 1
-        for: 1m
-        labels: {severity: info}
-        annotations:
-          summary: "{{ $labels.job }} cannot be rolled back to a release before {{ $labels.oldest_release }}"
-          description: The stored format has changed in the last hour. See "Downgrading" in docs/upgrading.md.
-      # Releases up to 0.4.0 do not name themselves, so they count as one.
       - alert: HyrouteMixedReleases
-        expr: >-
-          count by (job) (group by (job, release) (
-            hyroute_storage_format_info or on (job, instance) hyroute_journal_bytes
-          )) > 1
+        expr: count by (job) (group by (job, release) (hyroute_storage_format_info)) > 1
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: The nodes of {{ $labels.job }} run different releases
-          description: Finish the upgrade or the rollback. Features that raise the stored format wait until then.
+          description: Finish the upgrade, before you upgrade the clients.

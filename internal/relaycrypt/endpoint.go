@@ -61,11 +61,11 @@ func New(c Config) *Endpoint {
 	return e
 }
 
-// Connect resets the per-socket state for a new socket. capable says whether the node distributes prekeys. Connect
-// returns the signed prekey to send in the open request, or "" if encryption is off.
-func (e *Endpoint) Connect(out Output, capable bool) string {
+// Connect resets the per-socket state for a new socket. It returns the signed prekey to send in the open request, or
+// "" if encryption is off.
+func (e *Endpoint) Connect(out Output) string {
 	e.out = out
-	e.encrypts = capable && e.config.Key != nil
+	e.encrypts = e.config.Key != nil
 	e.handles = handles{byURL: map[address.Address]uint64{}}
 	e.peers.reconnected(e.encrypts)
 	if !e.encrypts {

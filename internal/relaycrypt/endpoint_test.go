@@ -196,29 +196,13 @@ func TestFullTablesStayBoundedAndAdmitNoReplay(t *testing.T) {
 	n.checkRecovery()
 }
 
-func TestANodeWithoutPrekeys(t *testing.T) {
-	for m, want := range map[mode][]byte{prefer: nil, require: {frame.NoticeNotEncrypted}} {
-		n, a, b := pair(t, m)
-		if a.published = a.Connect(a, false); a.published != "" {
-			t.Error("it got a prekey")
-		}
-		a.Name(b.handle(), b.url)
-		f := a.post(b)
-		if a.expectNotices(want...); m == prefer && string(n.lastFrame()) != f || a.lookups > 0 {
-			t.Errorf("%s: sent %q after %d lookups", m, n.lastFrame(), a.lookups)
-		}
-	}
-}
-
 func TestAHandleOfAnEarlierSocketCarriesNothing(t *testing.T) {
-	for _, capable := range []bool{true, false} {
-		n, a, b := pair(t, prefer)
-		a.Connect(a, capable)
-		n.wire = nil
-		a.post(b)
-		if f, _ := a.Receive(address.Address{}, testHead(1)); f != nil || len(n.wire) > 0 {
-			t.Errorf("capable %v: accepted %q, sent %d frames", capable, f, len(n.wire))
-		}
+	n, a, b := pair(t, prefer)
+	a.Connect(a)
+	n.wire = nil
+	a.post(b)
+	if f, _ := a.Receive(address.Address{}, testHead(1)); f != nil || len(n.wire) > 0 {
+		t.Errorf("accepted %q, sent %d frames", f, len(n.wire))
 	}
 }
 

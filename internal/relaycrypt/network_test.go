@@ -97,7 +97,7 @@ func (r *runtime) restart(m mode) {
 }
 
 func (r *runtime) reconnect() {
-	r.published = r.Connect(r, true)
+	r.published = r.Connect(r)
 	for _, peer := range r.net.runtimes {
 		r.Name(peer.handle(), peer.url)
 	}

@@ -36,16 +36,8 @@ const (
 	LogStop       = "stop" // ends the pushes to a reader; it has no answer
 )
 
-// Versions of the protocol. Each LogAnswer has the node's; nodes of release 0.3.0 send none. compat(0.3.0)
-const (
-	// LogVersionTerms adds LogDeletePermanently, LogAllowReuse, and the fields of LogRequest from Create on.
-	LogVersionTerms = 2
-	// LogVersionHistory adds LogFind, LogErase, reads from the end, and LogRecords.
-	LogVersionHistory = 3
-	// LogVersionStreams adds pushed answers, LogAppendNext and LogStop.
-	LogVersionStreams = 4
-	LogVersion        = LogVersionStreams
-)
+// LogVersion is in each read and each LogAnswer. Only release 0.9.0 looks at it. protocol(1)
+const LogVersion = 4
 
 // Reasons for which the node refuses a LogRequest.
 const (
@@ -79,12 +71,12 @@ type LogRequest struct {
 	User   string `json:"user,omitempty"`   // erase: all entries of this user, in place of Writer and First
 
 	LogPosition      // read, snapshot
-	Wait        bool `json:"wait,omitempty"`  // read, find: wait a while if there is nothing yet
+	Wait        bool `json:"wait,omitempty"`  // find: wait a while if there is nothing yet
 	Marks       bool `json:"marks,omitempty"` // read: wants LogAnswer.Marks
 	// Tail lets the answer to a read have the batches after a snapshot behind it, if the snapshot has only one part.
 	Tail bool `json:"tail,omitempty"`
 
-	Version int `json:"version,omitempty"` // read: from LogVersionHistory, the answer has LogRecords
+	Version int `json:"version,omitempty"` // read: LogVersion
 	// Last makes a read return so many entries up to the position, or up to the log's end if the position is zero.
 	Last  int    `json:"last,omitempty"`
 	Until uint64 `json:"until,omitempty"` // read: treat this index as the log's end

@@ -7,8 +7,7 @@ import (
 
 // Unordered values are specified in docs/internals/room-protocol.md.
 const (
-	// EarlyCopies is the Packet.After of copies that may overtake earlier batches. No receiver has that batch, so a
-	// released one ignores the packet.
+	// EarlyCopies is the Packet.After of copies that may overtake earlier batches. No receiver has that batch.
 	EarlyCopies = maxNumber
 	// UnorderedTarget is the Packet.Target that tells the node that all batches with a key are unordered.
 	UnorderedTarget = 1

@@ -18,16 +18,6 @@ type Batch struct {
 	Values []any
 	// Confirmed is set to the number of values, from the first, that the node has taken. That holds after an error too.
 	Confirmed int
-	// ID is set to that of the request.
-	ID string
-	// SendID, if not empty, makes the only value go in a plain send with this ID.
-	SendID string
-}
-
-// Single returns one value of a sent batch, to repeat it at a node without batches. That node may have replaced one
-// which has stored the value, so the value keeps its ID.
-func (b *Batch) Single(index int) *Batch {
-	return &Batch{Values: []any{b.Values[index]}, SendID: PartID(b.ID, index)}
 }
 
 // A Part is one message in the body of a request.

@@ -1,5 +1,7 @@
 package serving
 
+import "github.com/hyroute/hyroute/runtime/address"
+
 // Estimates of memory, in bytes.
 const (
 	// SessionCost covers one session, with its share of the peer's paths.
@@ -18,4 +20,6 @@ type Hooks struct {
 	Excess func() int
 	// Presence, if set, learns of every peer that leaves or returns. host.Runtime.Events may skip some.
 	Presence func(peer string, live bool)
+	// Outdated, if set, learns of a peer whose release is too old. The runtime does not answer that peer.
+	Outdated func(peer address.Address)
 }

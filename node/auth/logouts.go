@@ -31,7 +31,7 @@ const ForgottenLogouts = "\x00"
 
 // undatedTokens is a marker like ForgottenLogouts. While it is present, tokens without iat are refused, since any of
 // them may belong to a deleted logout. ForgottenLogouts does not imply it, because data stored by version 0.4.0 has
-// only that marker, and that version admits such tokens. compat(0.4.0)
+// only that marker, and that version admits such tokens. stored(0.4.0)
 const undatedTokens = "\x00iat"
 
 // isMarker reports whether a name in Logouts stands for forgotten logouts, and not for a user.

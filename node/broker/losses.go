@@ -125,7 +125,7 @@ func (l *Losses) observe(g Guard, syntax address.Syntax) {
 	}
 }
 
-// attach keeps the losses of a stored subscription at the end of its entry, where earlier releases ignore them.
+// attach keeps the losses of a stored subscription at the end of its entry.
 func (l *Losses) attach(q *queue) {
 	if q.entry == nil || q.id.Protocol != toldProtocol {
 		return

@@ -47,7 +47,7 @@ func (n *testNode) openAs(key *identity.Key, token string) *socket {
 	check(n.t, json.Unmarshal([]byte(s.next()), &handshake))
 	p := must(key.ProveOpen(handshake.Body.Nonce, address.MustParse(s.url), "localhost"))
 	s.opened = s.ask("open", "mn:/session",
-		fields{"key": p.Key, "signature": p.Signature, "nonce": p.Nonce, "token": token})
+		fields{"key": p.Key, "signature": p.Signature, "nonce": p.Nonce, "token": token, "protocol": 2})
 	return s
 }
 

@@ -61,7 +61,7 @@ func Export(ctx context.Context, c Config, out io.Writer, o TransferOptions) (a 
 		if err != nil {
 			return err
 		}
-		h.Journal = records.format
+		h.Journal = durable.Format
 		if !o.WithoutKey {
 			if h.Key, err = s.storedKey(ctx); err != nil {
 				return err

@@ -9,34 +9,24 @@ import (
 	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
 	"github.com/hyroute/hyroute/node/internal/storage/blob"
 	"github.com/hyroute/hyroute/node/internal/storage/durable"
-	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
 // exportedRecords produces the records of an archive: those of the journal, with offloaded room logs converted back to
 // ordinary entries, and without what was removed from logs.
 type exportedRecords struct {
-	format  int
 	js      jetstream.JetStream
 	options durable.Options
-	logs    *roomlog.Exporter // nil if the journal's format has no logs
+	logs    *roomlog.Exporter
 }
 
 func (s idleStorage) planExport(ctx context.Context) (r exportedRecords, err error) {
 	r.js = s.journal.JetStream
 	r.options = s.journalOptions()
-	r.format, err = durable.StoredFormat(ctx, r.js, r.options)
-	if err == nil && r.format >= int(journal.RoomLog.Format()) {
-		r.logs = &roomlog.Exporter{}
-		err = durable.Export(ctx, r.js, r.options, r.logs.Scan)
-		r.format = r.logs.Format()
-	}
-	return r, err
+	r.logs = &roomlog.Exporter{}
+	return r, durable.Export(ctx, r.js, r.options, r.logs.Scan)
 }
 
 func (r exportedRecords) visit(ctx context.Context, visit func(record []byte) error) error {
-	if r.logs == nil {
-		return durable.Export(ctx, r.js, r.options, visit)
-	}
 	err := durable.Export(ctx, r.js, r.options, func(record []byte) error { return r.logs.Filter(record, visit) })
 	if err != nil {
 		return err

@@ -86,7 +86,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		oneIf(c.server.owner.available() && stalled < stallLimit))
 	gauge("ready", "1 while /readyz succeeds.", oneIf(c.server.Ready() == nil))
 	if c.server.storage != nil {
-		c.server.storage.format.collect(out)
+		out <- formatMetric()
 		gauge("journal_bytes", "Size of the journal.", stored.LogBytes)
 		gauge("journal_live_bytes", "The part of the journal that is still needed.", stored.LiveBytes)
 		counter("journal_records_total", "Synced writes to the journal.", stored.Records)

@@ -60,6 +60,7 @@ func connectNative(
 	}
 	hooks := sessioncost.Hooks(s.Budget, slices.Concat(native.Lanes(), rooms.Lanes())...)
 	hooks.Presence = n.service.Present
+	hooks.Outdated = s.node.RefuseOutdated
 	options.Internal.Node = &hooks
 	r, err := host.Connect(ctx, "ws://"+pipeHost+"/ws", options)
 	if err != nil {
@@ -105,7 +106,7 @@ func (n *nativeService) listen() { n.runtime.Listen(n.handle) }
 func (n *nativeService) handle(m *host.Message) {
 	n.service.Handle(m.From, m.Bytes(), func(code uint64, a message.DestinationAnswer) {
 		if m.WantsReply() {
-			renewal := a.Lease != 0 // compat(0.6.0): one lazy acknowledgement covers the polls of several consumers
+			renewal := a.Lease != 0 // one lazy acknowledgement covers the renewals of several consumers
 			m.ReplyDraft(code, host.Draft{Value: a, Internal: delivery.Options{Sliding: true, Lazy: renewal}})
 		}
 	})

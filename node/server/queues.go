@@ -92,7 +92,7 @@ func (q *queues) start(ctx context.Context, c *Config, storage *storage, runtime
 		return c.inFolder(err)
 	}
 	q.startWebhooks()
-	if q.events, err = q.services.events.newPublisher(ctx, q.services, q.logs, storage); err != nil {
+	if q.events, err = q.services.events.newPublisher(q.services, q.logs); err != nil {
 		return c.inFolder(err)
 	}
 	if q.native, err = connectNative(ctx, q.services, q.logs, runtime, c.RoomGrace); err != nil {

@@ -70,6 +70,7 @@ func (n *nodeRooms) start(ctx context.Context, s *Server) error {
 	}
 	hooks := sessioncost.Hooks(s.services.Budget, slices.Concat(native.Lanes(), rooms.Lanes())...)
 	hooks.Presence = s.services.topics.service.Present
+	hooks.Outdated = s.node.RefuseOutdated
 	r, err := host.Connect(ctx, "ws://"+pipeHost+"/ws", host.Options{
 		Domain: s.config.Domain, Key: n.key, Dial: s.pipe.dial, NoDirect: true,
 		Internal: hostopts.Connect{Node: &hooks},

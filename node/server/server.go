@@ -130,8 +130,6 @@ func (s *Server) Ready() error {
 		return *failure
 	case !s.services.Auth.KeysLoaded():
 		return auth.ErrUnavailable
-	case s.member != nil && s.storage.format.readable() != nil:
-		return s.storage.format.readable()
 	case s.config.Cluster != nil:
 		return cmp.Or(s.storage.embedded.Replaced(), s.member.Ready(), s.quorum(), s.storage.replicas.Status().Err)
 	case s.member != nil: // ignores the queues, or a load balancer would drop every node during a failover

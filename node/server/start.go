@@ -114,11 +114,6 @@ func (s *Server) start(ctx context.Context, settings *settings) error {
 	if err := s.owner.start(ctx); err != nil {
 		return err
 	}
-	if s.config.clustered() {
-		if err := s.followFormat(ctx); err != nil {
-			return err
-		}
-	}
 	if err := s.services.logouts.Await(ctx); err != nil {
 		return err
 	}
@@ -156,7 +151,7 @@ func (s *Server) openStorage(ctx context.Context) error {
 	if !s.config.durable() {
 		return nil
 	}
-	s.storage = &storage{config: &s.config, format: storedFormat{logger: s.config.Logger}}
+	s.storage = &storage{config: &s.config}
 	if err := s.storage.open(ctx); err != nil {
 		return err
 	}
@@ -267,12 +262,9 @@ func (s *Server) joinCluster(ctx context.Context, entries int) (err error) {
 	if s.member, err = cluster.Join(ctx, config); err != nil {
 		return err
 	}
-	s.storage.formats, err = announceFormat(s.storage.relay, s.member.Mesh(), &s.storage.format,
-		s.config.Cluster != nil)
-	if err != nil {
+	if err := announceFormat(s.storage.relay, s.member.Mesh()); err != nil {
 		return err
 	}
-	s.owner.formats = s.storage.formats
 	s.owner.gateway, err = openGateway(ctx, s.storage.tunnel, s.member.Mesh(), s.services.Budget)
 	return err
 }

@@ -36,8 +36,7 @@ func newNodeTopics(ctx context.Context, s *Server) (*nodeTopics, error) {
 	t.from, _ = address.Parse(shared.rooms.url.String() + "/" + topicsName)
 	owner := func() (node uint64, serving bool) {
 		holder, _ := s.owner.gateway.lease.Holder()
-		node, _ = holder.Node()
-		return node, holder.Serving
+		return holder.Node(), holder.Serving
 	}
 	t.service = &native.Service{
 		Broker: t.broker, Resolver: q.services.Resolver, Auth: shared.Auth, Budget: shared.Budget,

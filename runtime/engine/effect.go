@@ -189,7 +189,8 @@ type PathChanged struct {
 	Reason  string
 }
 
-// SessionReset reports that this runtime's outgoing stream to Peer was reset.
+// SessionReset reports that this runtime's outgoing stream to Peer was reset. With the Reason session.Outdated, it
+// reports a peer whose messages are refused because its release is too old.
 type SessionReset struct {
 	Peer    address.Address
 	Session uint64

@@ -13,7 +13,7 @@ const askUnlessAnn = `{"message":{"rules":[
 
 // receiveAs opens a session from client i of a user, with one message from a name.
 func (s *server) receiveAs(user string, i int, name address.Address) {
-	h := frame.Header{Long: true, First: 1, Hello: frame.Hello{Src: 1 << 20, Set: 3, Window: 1 << 20, Largest: 1 << 24}}
+	h := frame.Header{Long: true, First: 1, Hello: frame.Hello{Src: 1 << 20, Set: 3, Window: 1 << 20, Largest: 1 << 24, Features: frame.Features}}
 	h.Chunks = []frame.Chunk{
 		{Flags: frame.Def, Number: 1, From: name.String(), To: here.String()},
 		{Flags: frame.Begin | frame.End, Number: 2},

@@ -41,7 +41,8 @@ func (s *scrawl) head() []byte {
 	if s.r.IntN(3) > 0 {
 		h.Long = true
 		h.Hello = frame.Hello{
-			Src: s.r.Uint64N(1 << 14), Dst: s.r.Uint64N(1 << 14), Have: s.r.Uint64N(1 << 14), Base: s.number(), Set: uint8(1 + s.r.IntN(3)),
+			Features: frame.Features,
+			Src:      s.r.Uint64N(1 << 14), Dst: s.r.Uint64N(1 << 14), Have: s.r.Uint64N(1 << 14), Base: s.number(), Set: uint8(1 + s.r.IntN(3)),
 			Window: 1 << 20, Largest: 1 << 24,
 		}
 	}

@@ -136,7 +136,7 @@ func crowd(t testing.TB, peers int) *Engine {
 	for i := range uint64(peers) {
 		peer := address.MustParse(fmt.Sprintf("runtime://d/peer%d", i))
 		h := frame.Header{
-			Long: true, Hello: frame.Hello{Src: 1<<40 + i, Set: 3, Window: 1 << 20, Largest: 1 << 24},
+			Long: true, Hello: frame.Hello{Src: 1<<40 + i, Set: 3, Window: 1 << 20, Largest: 1 << 24, Features: frame.Features},
 			First:  1,
 			Chunks: []frame.Chunk{{Flags: frame.Def, From: peer.String(), To: here.String()}, {Flags: frame.Begin | frame.End, Length: 100}},
 		}

@@ -32,7 +32,7 @@ func (s *server) step(events ...Event) {
 
 // receive opens a session from client i, with one message from each name.
 func (s *server) receive(i int, names ...address.Address) {
-	h := frame.Header{Long: true, First: 1, Hello: frame.Hello{Src: 1 << 20, Set: 3, Window: 1 << 20, Largest: 1 << 24}}
+	h := frame.Header{Long: true, First: 1, Hello: frame.Hello{Src: 1 << 20, Set: 3, Window: 1 << 20, Largest: 1 << 24, Features: frame.Features}}
 	for n := range uint64(len(names)) {
 		h.Chunks = append(h.Chunks,
 			frame.Chunk{Flags: frame.Def, Flow: n, Number: 2*n + 1, From: names[n].String(), To: here.String()},

@@ -12,7 +12,7 @@ import (
 // snapshotVersion changes whenever the layout of a snapshot does. Every released version must stay readable, so read
 // and write a new field only if Codec.Since allows it.
 const (
-	snapshotVersion       = 18
+	snapshotVersion       = 19
 	oldestSnapshotVersion = 7
 )
 

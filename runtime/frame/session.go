@@ -36,22 +36,16 @@ const (
 	End    ChunkFlags = 1 << 1 // last chunk of a message
 	Tomb   ChunkFlags = 1 << 2 // tombstone: the message was given up, and the chunk has no payload
 	Def    ChunkFlags = 1 << 3 // gives an index to a flow, which is a pair of sender and receiver addresses
-	Taken  ChunkFlags = 1 << 4 // acknowledges messages out of order; only to a peer with FeatureTaken
+	Taken  ChunkFlags = 1 << 4 // acknowledges messages out of order
 	Refuse ChunkFlags = 1 << 5 // rejects a message that was received
 )
 
-// FeatureTaken in Hello.Features says that the sender understands TAKEN chunks (application acknowledgements) and
-// allows a window per receiving address.
-const FeatureTaken = 1 << 1
+// Features are the bits of Hello.Features that every supported release sets. They stand for TAKEN chunks, the flags
+// ACK-NOW and ACK-LATER, and the code of a REFUSE from a full runtime.
+const Features = 0b11110
 
-// FeatureAckNow in Hello.Features says that the sender understands Header.AckNow.
-const FeatureAckNow = 1 << 2
-
-// FeatureAckLater in Hello.Features says that the sender understands Header.AckLater.
-const FeatureAckLater = 1 << 3
-
-// FeatureRefuseFull in Hello.Features says that the sender understands the code of a REFUSE from a full runtime.
-const FeatureRefuseFull = 1 << 4
+// Outdated reports whether the sender's release is too old to be served.
+func (h *Hello) Outdated() bool { return h.Features&Features != Features }
 
 // FeatureRelayOnly in Hello.Features says that this run of the sender has no data channels.
 const FeatureRelayOnly = 1 << 5
@@ -115,8 +109,8 @@ type Header struct {
 	Ping, Pong uint32 // nonce of a PING, and of the PING being answered; 0: none
 	First      uint64 // number of the first chunk
 	Chunks     []Chunk
-	AckNow     bool // with chunks, to a peer with FeatureAckNow: do not delay their acknowledgement
-	AckLater   bool // with chunks, to a peer with FeatureAckLater: nobody waits for their acknowledgement
+	AckNow     bool // with chunks: do not delay their acknowledgement
+	AckLater   bool // with chunks: nobody waits for their acknowledgement
 }
 
 // Tag returns the value that ties a short frame to one pair of incarnations: FNV-1a-32 over src and dst.

@@ -37,7 +37,7 @@ type Transit struct {
 type Pull struct {
 	Exclusive bool `json:"exclusive,omitempty"`
 	NoBackoff bool `json:"noBackoff,omitempty"`
-	// GroupLimit is how many unsettled messages of one group the consumer may hold. Nodes before 0.5.0 ignore it.
+	// GroupLimit is how many unsettled messages of one group the consumer may hold.
 	GroupLimit int `json:"groupLimit,omitempty"`
 }
 

@@ -148,15 +148,6 @@ func TestLazyMessagesSurviveAChannelThatIsDeadOneWay(t *testing.T) {
 	}
 }
 
-func TestEarlierReleaseGetsNoAckLater(t *testing.T) {
-	m, _ := newLazy(true)
-	m.ends[0].table.peers.inOrder()[0].sessions[0].handshake.offer.ackLater = false
-	m.post(0, 200)
-	if m.runUntil(m.now + 50); m.ends[0].open != 0 {
-		t.Error("the acknowledgement was kept back")
-	}
-}
-
 func TestHiddenTabIsRemindedAndNotHedged(t *testing.T) {
 	m, _ := newLazy(true)
 	m.hidden[1] = true

@@ -51,7 +51,6 @@ func TestBurstAsksOnlyWithItsFirstMessage(t *testing.T) {
 	}
 }
 
-// A peer that restarts as an earlier release drops such a frame without an answer.
 func TestRepeatDoesNotAsk(t *testing.T) {
 	m := newAsking(10)
 	m.links[0].pass = [2]bool{}

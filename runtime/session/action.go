@@ -107,6 +107,9 @@ type Preferred struct {
 	Reason  string
 }
 
+// Outdated is the Reason of a StreamReset that reports a peer of an unsupported release, whose messages are refused.
+const Outdated = "outdated"
+
 // StreamReset reports that this runtime's stream to the peer was reset.
 type StreamReset struct {
 	Session uint64

@@ -288,7 +288,7 @@ func (f *flight) snapshot(c *snapshot.Codec) {
 	}
 }
 
-// skipBefore16 reads past so many numbers, in a snapshot whose controller had other state. compat(0.6.0)
+// skipBefore16 reads past so many numbers, in a snapshot whose controller had other state. stored(0.6.0)
 func skipBefore16(c *snapshot.Codec, count int) {
 	for ; count > 0 && !c.Since(16); count-- {
 		c.Uint64(new(uint64))

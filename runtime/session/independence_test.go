@@ -319,7 +319,7 @@ func TestAPeerCannotUseUpTheIncarnations(t *testing.T) {
 	for _, claimed := range []uint64{math.MaxUint64, math.MaxUint64 - 1<<24, 1 << 63} {
 		p := newPair(t)
 		p.offer(Message{Msg: 1, To: healthy, Size: 10})
-		hello := frame.Hello{Src: 1 << 12, Dst: claimed, Set: uint8(Relay | Direct), Window: 1 << 20, Largest: 1 << 20}
+		hello := frame.Hello{Src: 1 << 12, Dst: claimed, Set: uint8(Relay | Direct), Window: 1 << 20, Largest: 1 << 20, Features: frame.Features}
 		head, err := (&frame.Header{Long: true, Hello: hello}).Append(nil)
 		if err != nil {
 			t.Fatal(err)

@@ -25,6 +25,7 @@ type clientWorld struct {
 	outcomes map[uint64]Settled
 	arrived  map[*Table]int
 	resets   map[*Table]int
+	outdated *Table // its hellos lack a feature, as those of an unsupported release do
 }
 
 func newClientWorld(t *testing.T, numbers Numbers) *clientWorld {
@@ -117,6 +118,9 @@ func (c *clientWorld) run(table *Table) {
 func (c *clientWorld) forward(from *Table, a *Transmit) (deliver func()) {
 	to := c.tables[from.relays.findOrAdd(serverStub).named[a.Handle]]
 	head := slices.Clone(a.Head)
+	if from == c.outdated {
+		head = withoutNewestFeature(c.t, a)
+	}
 	size := 0
 	for _, part := range a.Parts {
 		size += part.Length
@@ -259,13 +263,6 @@ func TestDepartedPeersAreLimitedBelowAFullTable(t *testing.T) {
 		if got := c.ask(client, ""); got.Outcome != Delivered || c.resets[client] > 0 {
 			t.Fatalf("a client that was quiet for days got %+v and %d resets", got, c.resets[client])
 		}
-	}
-}
-
-func TestAnEarlierReleaseIsRefusedWithACodeThatItKnows(t *testing.T) {
-	in := receiveHalf{handshake: &handshake{}, overLimit: true}
-	if code := in.refusalCode(&inflow{defined: true}, false); code != RefuseForbidden {
-		t.Errorf("code %d", code)
 	}
 }
 

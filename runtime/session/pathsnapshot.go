@@ -70,7 +70,7 @@ func (r *relayPath) snapshot(c *snapshot.Codec, findSocket func(stub uint64) *re
 	}
 }
 
-// skipTurnCount reads past a counter of a format without schedulers. compat(0.7.0)
+// skipTurnCount reads past a counter of a format without schedulers. stored(0.7.0)
 func skipTurnCount(c *snapshot.Codec) {
 	if !c.Since(17) {
 		c.Uint64(new(uint64))
@@ -90,7 +90,7 @@ func (cur *cursor) snapshotTurn(c *snapshot.Codec, s *Session) {
 	cur.path.waiting.snapshotTurn(c, cur.turn)
 }
 
-// snapshotWaiting writes or reads the peers that wait for relay r, in a format without schedulers. compat(0.7.0)
+// snapshotWaiting writes or reads the peers that wait for relay r, in a format without schedulers. stored(0.7.0)
 func (t *Table) snapshotWaiting(c *snapshot.Codec, r *relay) {
 	var peers []*peer
 	if r.blocked {

@@ -126,8 +126,7 @@ func (r *relayPath) pingDue(v *env) uint64 {
 		if !s.handshake.knows || !s.tx.use.has(pt) {
 			continue
 		}
-		// A peer of an earlier release sends its acknowledgements on the dead channel, but answers a PING on the path
-		// that brought the PING.
+		// The peer's acknowledgements may be lost with the channel, but it answers a PING on the path that brought it.
 		hedged := s.tx.use.hedged() && (s.unseen() || s.tx.awaitsDone())
 		if !hedged && (s.tx.use[0] != pt || !s.tx.awaitsAck()) {
 			continue

@@ -82,28 +82,33 @@ func (x *sessionIndex) snapshotSession(c *snapshot.Codec, s *Session) {
 		} {
 			c.Uint64(v)
 		}
-		for _, v := range []*bool{&hs.offer.selective, &in.takenDue, &out.probe.pending} {
+		skipFeature(c)
+		for _, v := range []*bool{&in.takenDue, &out.probe.pending} {
 			c.Bool(v)
 		}
 	} else {
 		out.probe.assumeSent(out.next - 1)
 	}
 	if c.Since(11) {
-		c.Bool(&hs.offer.ackNow)
+		skipFeature(c)
 		c.Uint64(&in.ack.asked)
 	}
 	if c.Since(12) {
-		c.Bool(&hs.offer.ackLater)
+		skipFeature(c)
 		c.Uint64((*uint64)(&tx.lazy))
 		c.Uint64((*uint64)(&in.ack.lazy))
 	}
 	if c.Since(18) {
 		overLimit := in.overLimit
-		for _, v := range []*bool{&hs.offer.refuseFull, &out.peerFull, &overLimit} {
+		skipFeature(c)
+		for _, v := range []*bool{&out.peerFull, &overLimit} {
 			c.Bool(v)
 		}
 		x.setOverLimit(s, overLimit)
 		c.Uint64((*uint64)(&out.probe.opening))
+	}
+	if c.Since(19) {
+		c.Bool(&hs.offer.outdated)
 	}
 	out.flows.snapshot(c)
 	tx.snapshotPaths(c)
@@ -301,7 +306,7 @@ func (tx *transmitter) snapshotPaths(c *snapshot.Codec) {
 	for i := range tx.use {
 		each(&tx.use[i])
 	}
-	each(new(*path)) // a second relay. compat(0.6.0)
+	each(new(*path)) // a second relay. stored(0.6.0)
 	if c.Since(11) {
 		each(&tx.lastRelay)
 		tx.bulk.snapshot(c, p)
@@ -399,4 +404,11 @@ func (in *receiveHalf) restoreArrived(c *snapshot.Codec, v *env, n uint64, ch *f
 		return
 	}
 	in.buffer.put(in.rseen, n, ch, direct)
+}
+
+// skipFeature reads past the note of a feature that the peer had offered. stored(0.9.0)
+func skipFeature(c *snapshot.Codec) {
+	if !c.Since(19) {
+		c.Bool(new(bool))
+	}
 }

@@ -79,7 +79,7 @@ func (tx *transmitter) sendChunks(v *env, pt *path) int {
 		return 0
 	}
 	v.chunks = h.Chunks
-	// A retransmission has neither flag: the peer may have restarted as an earlier release, which drops such a frame.
+	// A retransmission has neither flag, because it says nothing about what the sender waits for now.
 	h.AckLater = !repeats && tx.mayAckLater(v, &h)
 	h.AckNow = !repeats && !h.AckLater && tx.out.waitsOnlyFor(&h)
 	tx.out.probe.countFrame(&h)
@@ -140,7 +140,7 @@ func (s *Session) transmit(v *env, pt *path, h *frame.Header, pad int, parts []P
 	if h.Long {
 		h.Hello.Window = uint64(s.in.receiveWindow(v))
 		h.Hello.Largest = uint64(v.numbers.Largest)
-		h.Hello.Features = frame.FeatureTaken | frame.FeatureAckNow | frame.FeatureAckLater | frame.FeatureRefuseFull
+		h.Hello.Features = frame.Features
 		if v.relayOnly {
 			h.Hello.Features |= frame.FeatureRelayOnly
 		}

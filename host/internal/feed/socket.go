@@ -11,8 +11,8 @@ import (
 // reportDelay is how long a client may wait before it reports a packet that is not prompt.
 const reportDelay = time.Second
 
-// maxKeyAge is how long a client keeps the key of a feed. A node ends the key after an hour, unless it has version
-// 0.5.0. compat(0.5.0)
+// maxKeyAge is how long a client keeps the key of a feed. The node ends it after an hour, but cannot tell a client that
+// is offline.
 const maxKeyAge = 2 * time.Hour
 
 // Mode returns the field with which a request asks for the socket, or "" while the runtime takes no such packets.

@@ -90,7 +90,7 @@ func (l *lease) overdue() time.Duration { return l.port.Now().Sub(l.term.Load().
 // covers reports whether a delivery of this epoch may be handled. If the lease is not valid for the epoch, covers asks
 // the node, and retries until ctx ends.
 func (l *lease) covers(ctx context.Context, epoch uint64) bool {
-	if epoch == 0 || l.valid(epoch) { // older nodes have no epochs
+	if l.valid(epoch) {
 		return true
 	}
 	defer l.lock()()

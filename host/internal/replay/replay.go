@@ -17,7 +17,7 @@ var ErrOtherVersion = errors.New("written by a version of hyroute that this one 
 type Journal struct {
 	Snapshot []byte
 	Steps    []Step
-	// Unchecked marks store format 1, which has no checksums. Only release 0.1.0 wrote it. compat(0.1.0)
+	// Unchecked marks store format 1, which has no checksums. Only release 0.1.0 wrote it. stored(0.1.0)
 	Unchecked bool
 }
 

@@ -13,7 +13,6 @@ type continuity struct {
 
 // claim sets the fields of a join.
 func (c *continuity) claim(q *roomwire.Request) {
-	q.Marks = true
 	q.Mark = c.mark
 	q.Has = c.has
 	q.Flushed = c.flushed

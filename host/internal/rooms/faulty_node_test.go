@@ -327,7 +327,6 @@ type memoryLog struct {
 	history    *historyLog                    // if set, it answers all but appends
 	holdsReads bool
 	full       bool
-	released   bool // like a node of 0.3.0, it tells no position after an append, and knows no tail
 }
 
 // cut keeps only so many entries, as a restored backup does. With none, it is another log.
@@ -370,7 +369,6 @@ func (l *memoryLog) answer(
 	a.Info, a.Offset = roomwire.LogSummary{ID: l.id, Durable: true, MaxBytes: 1 << 20}, q.Size
 	run := uint64(len(l.runs) - 1)
 	if l.history != nil {
-		a.Version = roomwire.LogVersionHistory
 		if q.Do != roomwire.LogAppend {
 			a.Run = run
 			body = l.history.answer(l.entries, q, payload, &a)
@@ -383,11 +381,10 @@ func (l *memoryLog) answer(
 		l.seenSnapshots = append(l.seenSnapshots, l.snapshot)
 	case roomwire.LogAppend:
 		b := roomwire.LogBatch{Writer: q.Writer, First: q.First, Body: payload}
-		if l.entries, l.seenEntries = append(l.entries, b), append(l.seenEntries, b); !l.released {
-			a.Run, a.Index = run, uint64(len(l.entries))
-		}
+		l.entries, l.seenEntries = append(l.entries, b), append(l.seenEntries, b)
+		a.Run, a.Index = run, uint64(len(l.entries))
 	case roomwire.LogRead:
-		tail := q.Tail && !l.released
+		tail := q.Tail
 		p := change(l.page(int(q.Index), tail))
 		a.Run, a.Index, a.End, a.Marks = run, uint64(p.index), uint64(max(len(l.entries), p.index+len(p.entries))), p.marks
 		if p.snapshot.data != nil {

@@ -207,7 +207,7 @@ func (l *logRun) act(step int) {
 		l.restart(action > 20)
 	case len(l.appended) == 0 || action >= 32:
 		l.answerReads()
-	case action == 24 && l.honest && !l.log.released:
+	case action == 24 && l.honest:
 		l.cut(l.random.IntN(len(l.appended)))
 	case action == 24:
 		l.cut(0)
@@ -226,7 +226,6 @@ func (l *logRun) act(step int) {
 func TestFaultyNodeWithTheLog(t *testing.T) {
 	tier.Integration(t)
 	eachSeed(t, func(r run) {
-		r.log.released = r.random.IntN(3) == 0
 		var members []*Membership
 		var logs []*stored.Log
 		for i := range 1 + writerCount {

@@ -56,7 +56,7 @@ type Directory struct {
 	// These are zero on a single node.
 	name  string
 	mesh  *mesh.Mesh
-	names *mesh.Table // has a row of each node that answers. compat(0.7.0)
+	names *mesh.Table // has a row of each node that is ready to answer
 	calls *mesh.Calls
 }
 

@@ -22,7 +22,7 @@ const (
 )
 
 // A keyring holds the keys that hide bundles from NATS, as sessions hide their frames. Each node publishes an X25519
-// key that is new at each start. Nodes up to 0.4.0 publish none, and so get no bundles. compat(0.4.0)
+// key that is new at each start.
 type keyring struct {
 	own     *ecdh.PrivateKey
 	table   *mesh.Table

@@ -98,11 +98,11 @@ func (l *APILogs) Append(
 // compareRepeat refuses an entry if the log has another value under its number.
 func (l *APILogs) compareRepeat(q roomwire.LogRequest, entry []byte, reserve func(int) error) error {
 	q.Do = roomwire.LogFind
-	answer, payload, err := l.store.Read(&q, reserve)
+	_, payload, err := l.store.Read(&q, reserve)
 	if err != nil {
 		return err
 	}
-	found, err := roomwire.ReadLogRecords(payload, answer.Version)
+	found, err := roomwire.ReadLogRecords(payload)
 	if len(found) == 0 || found[0].Kind != roomwire.RecordEntries || bytes.Equal(found[0].Body, entry) {
 		return err
 	}

@@ -72,7 +72,7 @@ func (r *pageReader) full() bool {
 
 func (r *pageReader) request() roomwire.LogRequest {
 	q := roomwire.LogRequest{
-		Do: roomwire.LogRead, Room: r.room, LogPosition: r.at, Version: roomwire.LogVersion, Until: r.until,
+		Do: roomwire.LogRead, Room: r.room, LogPosition: r.at, Until: r.until,
 	}
 	if !r.begun {
 		q.Last = r.last
@@ -138,7 +138,7 @@ func (r *pageReader) readSnapshot(answer roomwire.LogAnswer, first []byte) error
 }
 
 func (r *pageReader) readBatches(answer roomwire.LogAnswer, payload []byte) error {
-	records, err := roomwire.ReadLogRecords(payload, answer.Version)
+	records, err := roomwire.ReadLogRecords(payload)
 	trimmed := answer.Index > r.at.Index
 	r.at = answer.LogPosition
 	if trimmed {

@@ -26,7 +26,7 @@ const (
 
 var errNotOwner = &refusal{503, "unavailable", "the queue owner has changed"}
 
-// A status is what a node tells the others about its service. Nodes before 0.4.0 have none.
+// A status is what a node tells the others about its service.
 type status struct {
 	Service     string       `json:"service,omitzero"`     // the service's address; empty if it is not running
 	Coordinator string       `json:"coordinator,omitzero"` // ID of the coordinator that knows its partitions
@@ -136,10 +136,9 @@ func (c *Cluster) update(change func(*status)) {
 
 // statuses returns the status of each node, with this node's under the key nil. all is false if some node runs a
 // version that publishes no status. pending is true while a peer has neither sent a status nor finished syncing.
-func (c *Cluster) statuses() (nodes map[*mesh.Peer]status, all, pending bool) {
+func (c *Cluster) statuses() (nodes map[*mesh.Peer]status, pending bool) {
 	c.mu.Lock()
 	nodes = map[*mesh.Peer]status{nil: c.status}
-	all = true
 	c.mu.Unlock()
 	for _, peer := range c.mesh.Peers() {
 		synced := peer.Synced()
@@ -149,13 +148,11 @@ func (c *Cluster) statuses() (nodes map[*mesh.Peer]status, all, pending bool) {
 		case peer.Gone():
 		case i >= 0 && json.Unmarshal([]byte(rows[i].Value), &s) == nil:
 			nodes[peer] = s
-		case synced:
-			all = false
-		default:
+		case !synced:
 			pending = true
 		}
 	}
-	return nodes, all, pending
+	return nodes, pending
 }
 
 // watch keeps this node's status current, and gives up its partitions when the queue owner may have assigned them
@@ -177,10 +174,9 @@ func (c *Cluster) watch(s *Service, stopped <-chan struct{}) {
 		if !holder.Serving || holder.Term == c.term && (c.owner == nil || !c.owner.Gone()) {
 			unknown = 0
 		}
-		_, all, _ := c.statuses()
 		aside := c.mesh.Aside()
 		stranded := aside && (!holder.Serving || c.owner != nil && c.owner.Gone())
-		if c.term != "" && (stranded || unknown > maxUnknown || unknown > 0 && !all) {
+		if c.term != "" && (stranded || unknown > maxUnknown) {
 			c.logger.Warn("giving up this node's rooms, because the queue owner does not know of them")
 			s.locked(func() { s.dropPartitions(allPartitions) })
 			c.term = ""

@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// namesService is a policy that keeps a client's rooms on the queue owner, like those of a released client.
+	// namesService is a policy that keeps a client's rooms on the queue owner.
 	namesService = `{"message": {"rules": [{"decision": true, "scope": "hyperty", "target": "` + service + `"}]}}`
 )
 

@@ -66,10 +66,10 @@ func TestPacketsAreLazyUntilSomebodyMayWait(t *testing.T) {
 		prepare    func(sender *member)
 		size, lazy int
 	}{
-		"small":           {func(*member) {}, 10, roomwire.MaxLazyPackets},
-		"large":           {func(*member) {}, 3000, 2},
-		"earlier release": {func(m *member) { m.lazy = false }, 10, 0},
-		"rate limit":      {func(m *member) { m.terms.Rate = 20 }, 10, 5},
+		"small":      {func(*member) {}, 10, roomwire.MaxLazyPackets},
+		"large":      {func(*member) {}, 3000, 2},
+		"prompt":     {func(m *member) { m.lazy = false }, 10, 0},
+		"rate limit": {func(m *member) { m.terms.Rate = 20 }, 10, 5},
 	} {
 		sender, receiver := newPair()
 		c.prepare(sender)

@@ -61,7 +61,7 @@ func wantError(t *testing.T, err error, code host.Code, reason string) {
 }
 
 // onBothRoutes runs a test with members that send to each other, and with fan-out at the node. The node writes to the
-// members' sockets, and in a third run uses their sessions, as it does for released members.
+// members' sockets, and in a third run uses their sessions.
 func onBothRoutes(t *testing.T, test func(t *testing.T, directLimit int)) {
 	t.Parallel()
 	for name, directLimit := range map[string]int{"direct": 16, "node": 0, inSessions: 0} {

@@ -106,10 +106,7 @@ func (r *sharedRead) serve(streams []*logStream) {
 func (r *sharedRead) read(key pageKey) *sharedPage {
 	s := r.pusher.service
 	page := &sharedPage{budget: s.budget, holders: 1}
-	q := roomwire.LogRequest{
-		Do: roomwire.LogRead, Room: r.room, Check: key.check, LogPosition: key.LogPosition,
-		Version: roomwire.LogVersionHistory,
-	}
+	q := roomwire.LogRequest{Do: roomwire.LogRead, Room: r.room, Check: key.check, LogPosition: key.LogPosition}
 	answer, payload, err := s.store.Read(&q, page.reserve)
 	continues := answer.Index == key.Index && answer.Snapshot == 0
 	if err != nil || !continues {

@@ -16,11 +16,9 @@ import (
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
-	"github.com/hyroute/hyroute/internal/testbed/logclient"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/server"
-	"github.com/hyroute/hyroute/runtime/message"
 )
 
 const (
@@ -67,7 +65,6 @@ func TestStreamModel(t *testing.T) {
 func (r *streamRun) run() {
 	members := []routedLog{r.enter(), r.enter()}
 	if r.secret == "" {
-		r.startReleased()
 	}
 	for _, m := range members {
 		r.startWriting(m)
@@ -159,34 +156,5 @@ func (r *streamRun) startFollowing(m routedLog) {
 				}
 			}
 		}
-	})
-}
-
-// startReleased adds a client that makes the requests of release 0.6.0: one append at a time, and long polls.
-func (r *streamRun) startReleased() {
-	c := logclient.Client{Runtime: r.node.Connect(host.Options{})}
-	must(c.Register(c.URL()+"/logs", nil))
-	r.later(func() {
-		for _, number := range []int{1, 1, 2, 4} { // a repeat, and a hole
-			must(c.Append(r.ctx, roomName, number, string([]byte{byte(message.Text), 'x'})))
-		}
-		for _, number := range []uint64{1, 2, 4} {
-			r.confirm(roomwire.FormatEntryID(logclient.Writer, number))
-		}
-	})
-	r.readers.Go(func() {
-		var ids []string
-		q := roomwire.LogRequest{Do: roomwire.LogRead, Room: roomName, Wait: true, Version: roomwire.LogVersionHistory}
-		for done := false; !done; {
-			answer, payload, err := c.Ask(r.ctx, q, nil)
-			for _, x := range must(roomwire.ReadLogRecords(must(payload, err), answer.Version)) {
-				for i := range must(x.Count()) {
-					ids = append(ids, roomwire.FormatEntryID(x.Writer, x.First+i))
-				}
-			}
-			q.LogPosition = roomwire.LogPosition{Run: answer.Run, Index: uint64(len(ids))}
-			done = strings.HasSuffix(string(payload), lastEntry)
-		}
-		r.addView(ids)
 	})
 }

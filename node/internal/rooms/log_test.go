@@ -239,19 +239,14 @@ func TestAnArchiveHasTheLogButNotItsSecret(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	s, private := newSite(t, server.Config{DataDir: t.TempDir()}), host.JoinOptions{Secret: secret}
-	export := func(wantFormat int) *bytes.Buffer {
+	export := func() *bytes.Buffer {
 		var archive bytes.Buffer
 		must(server.Export(s.ctx, s.config, &archive, server.TransferOptions{}))
-		if text := archive.String(); !strings.Contains(text, fmt.Sprint(`"journal":`, wantFormat)) ||
-			strings.Contains(text, "hidden") {
-			t.Errorf("the archive is readable, or has another format than %d", wantFormat)
+		if strings.Contains(archive.String(), "hidden") {
+			t.Error("the archive is readable")
 		}
 		return &archive
 	}
-	s.start()
-	s.stop()
-	export(1) // earlier releases can still read it
-
 	s.start()
 	c := s.connect(host.Options{})
 	log := must(c.openLog(roomName, private))
@@ -261,11 +256,11 @@ func TestAnArchiveHasTheLogButNotItsSecret(t *testing.T) {
 	check(t, log.Append(s.ctx, "hidden too"))
 	check(t, c.Close())
 	s.stop()
-	archive := export(2)
+	archive := export()
 
 	s.config.DataDir = t.TempDir()
 	must(server.Import(s.ctx, s.config, archive, server.TransferOptions{}))
-	export(2)
+	export()
 	s.start()
 	for _, other := range []string{"", "another secret, as long"} {
 		c = s.connect(host.Options{})

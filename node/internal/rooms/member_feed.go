@@ -109,14 +109,14 @@ func (f *memberFeed) queued() int { return f.queue.bytes }
 // lag estimates by how many bytes the member is behind the room's fastest member.
 func (f *memberFeed) lag() int { return f.queue.bytes - f.member.room.unreached }
 
-// reviewKey replaces a key that is old. Released members expect that even while they are idle.
+// reviewKey replaces a key that is old.
 func (f *memberFeed) reviewKey(now time.Time) {
 	if f.out.KeyExpires(now) && f.hasSentList() {
 		f.out.ReplaceKey()
 	}
 }
 
-// hasSentList reports whether the Complete event has left. If that followed a further welcome, a released member would
+// hasSentList reports whether the Complete event has left. If that followed a further welcome, a member would
 // drop all members that were listed before the welcome.
 func (f *memberFeed) hasSentList() bool {
 	return f.member.listComplete && (len(f.queue.entries) == 0 || f.queue.entries[0].order > f.completeOrder)
@@ -153,8 +153,7 @@ func (f *memberFeed) Welcome(number uint64, key []byte) []byte {
 	m := f.member
 	wait := m.room.partition.wait(m.room.name).Milliseconds()
 	e := roomwire.Event{Type: roomwire.Welcome, Number: m.number, User: m.user, Wait: wait, Terms: m.terms}
-	e.Secrets = true
-	e.Hosts = true
+	e.Secrets, e.Hosts = true, true // protocol(1)
 	e.Feed = number
 	e.Key = hex.EncodeToString(key)
 	return e.Record()

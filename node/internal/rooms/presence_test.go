@@ -141,12 +141,10 @@ func TestAQuietMemberIsProbedSoonOnlyForAReason(t *testing.T) {
 		after   time.Duration
 	}{
 		"idle":        {func(*Service, *member) {}, quietProbeAfter},
-		"released":    {func(_ *Service, b *member) { b.quiet = false }, probeAfter},
 		"reconnected": {func(_ *Service, b *member) { b.reconnected() }, probeAfter},
 		"reported":    {report, probeAfter},
 	} {
 		s, _, b, _ := newWatchedPair()
-		b.quiet = true
 		c.prepare(s, b)
 		b.probeIfSilent(b.heard.Add(c.after))
 		early := nextPacket(b) != nil

@@ -58,8 +58,8 @@ func (m *rawMember) ask(to string, value any) (answer roomwire.Answer, path host
 	return answer, response.Path
 }
 
-func (m *rawMember) join(room string, version int) (refusal string) {
-	answer, _ := m.ask(service, roomwire.Request{Do: roomwire.Join, Room: room, Address: m.Address(), Version: version})
+func (m *rawMember) join(room string) (refusal string) {
+	answer, _ := m.ask(service, roomwire.Request{Do: roomwire.Join, Room: room, Address: m.Address()})
 	for answer.Reason == "" {
 		switch e := <-m.events; e.Type {
 		case roomwire.Welcome:
@@ -97,9 +97,6 @@ func TestReadOnlyMemberHearsAndIsSeen(t *testing.T) {
 		wantError(t, r.Send(s.ctx, a.Self().ID, 1), host.Refused, "read-only")
 		check(t, r.SetState(s.ctx, "rita"))
 		a.expect("state rita")
-		if reason := s.rawMember(as("rita", observer)).join(roomName, 0); reason != "forbidden" {
-			t.Errorf("a released client that may only observe got %q", reason)
-		}
 	})
 }
 
@@ -109,7 +106,7 @@ func TestReadOnlyMemberIsNotHeardOnAnyRoute(t *testing.T) {
 	login, readerLogin := as("alice", writer), as("rita", observer)
 	login.Loopback, readerLogin.Loopback = true, true
 	a, r := s.join("a", 16, login), s.rawMember(readerLogin)
-	r.join(roomName, roomwire.Version)
+	r.join(roomName)
 	target := r.numbers[a.Self().ID]
 	for path := host.Relay; path != host.Direct; {
 		var answer roomwire.Answer
@@ -137,7 +134,7 @@ func TestReadOnlyYjsMemberPassesOnlyWhatChangesNoDocument(t *testing.T) {
 		writers = append(writers, must(s.connect(as("alice", writer)).Join(s.ctx, "doc.yjs", host.JoinOptions{})))
 	}
 	r := s.rawMember(as("rita", observer))
-	r.join("doc.yjs", roomwire.Version)
+	r.join("doc.yjs")
 	const emptyAnswer = "\x02\x03\x00\x00"
 	random := rand.New(rand.NewPCG(1, 1))
 	want := make([][]string, len(writers))
@@ -153,7 +150,7 @@ func TestReadOnlyYjsMemberPassesOnlyWhatChangesNoDocument(t *testing.T) {
 			text := []string{"", emptyAnswer, emptyAnswer + "x", fmt.Sprintf("%c%cdata", kind, random.IntN(4))}[random.IntN(4)]
 			messages = append(messages, text)
 			for i := range want {
-				harmless := len(text) == 6 && (kind == 0 || kind == 4) || text == emptyAnswer && recipient == 0
+				harmless := len(text) == 6 && (kind == 0 || kind == 4)
 				if harmless && (recipient == i || recipient == 2) {
 					want[i] = append(want[i], text)
 				}

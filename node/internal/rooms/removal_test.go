@@ -50,27 +50,25 @@ func TestRemoval(t *testing.T) {
 
 func TestRemovedMemberThatIgnoresTheNoticeIsCutOff(t *testing.T) {
 	t.Parallel()
-	for version, refusal := range []string{"forbidden", "removed"} {
-		s := startSite(t, longGrace, withTokens)
-		login, rawLogin := as("bob", writer), as("eve", writer)
-		login.Loopback, rawLogin.Loopback = true, true
-		a, b, raw := s.join("a", 16, as("alice", observer, remover)), s.join("b", 16, login), s.rawMember(rawLogin)
-		raw.join(roomName, version)
-		target := raw.numbers[b.Self().ID]
-		for path := host.Relay; path != host.Direct; {
-			_, path = raw.ask(b.Self().ID, (&roomwire.Packet{Sender: raw.numbers[raw.id], Target: target}).Encode())
+	s := startSite(t, longGrace, withTokens)
+	login, rawLogin := as("bob", writer), as("eve", writer)
+	login.Loopback, rawLogin.Loopback = true, true
+	a, b, raw := s.join("a", 16, as("alice", observer, remover)), s.join("b", 16, login), s.rawMember(rawLogin)
+	raw.join(roomName)
+	target := raw.numbers[b.Self().ID]
+	for path := host.Relay; path != host.Direct; {
+		_, path = raw.ask(b.Self().ID, (&roomwire.Packet{Sender: raw.numbers[raw.id], Target: target}).Encode())
+	}
+	raw.ask(b.Self().ID, raw.packet(target, 0, "before"))
+	check(t, a.Remove(s.ctx, raw.id))
+	b.expect("join ", ": before", "removed ")
+	for to, number := range map[string]uint64{b.Self().ID: target, service: 0} {
+		if answer, _ := raw.ask(to, raw.packet(number, 0, "after")); answer.Reason != roomwire.NotMember {
+			t.Errorf("%s answered %+v", to, answer)
 		}
-		raw.ask(b.Self().ID, raw.packet(target, 0, "before"))
-		check(t, a.Remove(s.ctx, raw.id))
-		b.expect("join ", ": before", "removed ")
-		for to, number := range map[string]uint64{b.Self().ID: target, service: 0} {
-			if answer, _ := raw.ask(to, raw.packet(number, 0, "after")); answer.Reason != roomwire.NotMember {
-				t.Errorf("%s answered %+v", to, answer)
-			}
-		}
-		if got := raw.join(roomName, version); got != refusal {
-			t.Errorf("version %d: joining again gave %q, want %q", version, got, refusal)
-		}
+	}
+	if got := raw.join(roomName); got != roomwire.ReasonRemoved {
+		t.Errorf("joining again gave %q", got)
 	}
 }
 

@@ -38,7 +38,6 @@ func TestMembersReturnToAServiceThatStillListsThem(t *testing.T) {
 		start := time.Now()
 		a.until("gap")
 		b.until("gap")
-		// A client that has to notice the missing welcome by itself takes 3 s more, and released clients never do.
 		wantElapsed(t, "the members were back", start, 0, 2*time.Second)
 		check(t, b.SetState(b.ctx, "back"))
 		a.until("state back")

@@ -114,7 +114,7 @@ func (s *bucketStore) refresh(ctx context.Context) error {
 	return nil
 }
 
-// keyOf leaves removedPrefix unencoded, because a node of 0.8.0 skips the keys that are not base64url.
+// keyOf returns an entry's key in the bucket. removedPrefix stays unencoded.
 func keyOf(entry string) string {
 	name, removed := strings.CutPrefix(entry, removedPrefix)
 	key := base64.RawURLEncoding.EncodeToString([]byte(name))

@@ -2,7 +2,6 @@ package workers
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"log/slog"
 	"maps"
@@ -16,7 +15,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/cluster/natsconn/natstest"
 )
 
-func TestARemovalHasAKeyThatOlderNodesSkip(t *testing.T) {
+func TestABucketKeepsNamesAndRemovals(t *testing.T) {
 	conn := natstest.Single(t).Connect("localhost")
 	entries := map[string]bool{"chat-1": true, "/chat-2": true, "/chat-3": true}
 	store := NewBucketStore(conn, nil).(*bucketStore)
@@ -25,13 +24,6 @@ func TestARemovalHasAKeyThatOlderNodesSkip(t *testing.T) {
 	delete(entries, "/chat-3")
 	if loaded, err := NewBucketStore(conn, nil).Load(t.Context()); err != nil || !maps.Equal(loaded, entries) {
 		t.Errorf("got %v and %v", loaded, err)
-	}
-	keys, err := store.bucket.Keys(t.Context())
-	testbed.Check(t, err)
-	for _, key := range keys {
-		if name, err := base64.RawURLEncoding.DecodeString(key); err == nil && string(name) != "chat-1" {
-			t.Errorf("a node of 0.8.0 would dial %q", name)
-		}
 	}
 }
 

@@ -18,7 +18,7 @@ const (
 )
 
 // A fileStore has one name on each line, so that damage costs only the names that it touches. Removed objects have a
-// file of their own, which a node of 0.8.0 does not read.
+// file of their own.
 type fileStore struct {
 	folder string
 	names  map[string]bool // nil until the files are read

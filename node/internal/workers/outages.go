@@ -11,7 +11,7 @@ const (
 	// failureTolerance is how long an object's dials or starts may keep failing before its grace periods run.
 	failureTolerance = 5 * time.Second
 	// startLimit is how long an object counts as starting, from its dial or from the last start that it may have waited
-	// behind. One of 0.8.0 never says that it has started.
+	// behind.
 	startLimit = time.Minute
 	// returnPause is how long a node without storage waits, after its start, for one more object to ask for a dial.
 	returnPause = 15 * time.Second

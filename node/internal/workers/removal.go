@@ -13,8 +13,7 @@ import (
 )
 
 const (
-	// removedPrefix marks the name of a removed object in the Store. No object's name has a slash. A Store hides these
-	// entries from a node of 0.8.0, which would dial them if a worker has the name "*".
+	// removedPrefix marks the name of a removed object in the Store. No object's name has a slash.
 	removedPrefix = "/"
 	removedText   = "an operator has removed this object; a message to its name, a lookup or a watcher starts it anew"
 	// removalTime is how long a removed object cannot ask for a dial at all. One that is awake would otherwise reconnect
@@ -108,7 +107,7 @@ func (d *Dialer) performEverywhere(ctx context.Context, step byte, name string) 
 	}
 	calls.Wait()
 	if errors.Join(failures...) != nil {
-		return errors.New("some node has not answered, or runs a release up to 0.8.0")
+		return errors.New("some node has not answered")
 	}
 	return nil
 }

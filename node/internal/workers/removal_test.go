@@ -76,7 +76,7 @@ func TestARemovalIsForgottenAfterAWeek(t *testing.T) {
 	})
 }
 
-func TestARemovalIsNotInTheFileThatOlderNodesRead(t *testing.T) {
+func TestRemovalsHaveAFileOfTheirOwn(t *testing.T) {
 	folder := t.TempDir()
 	entries := map[string]bool{"chat-1": true, "/chat-2": true, "/chat-3": true}
 	testbed.Check(t, NewFileStore(folder).Change(t.Context(), entries))

@@ -269,13 +269,6 @@ func smallModule(version string) []byte {
 	return append(append(out, body...), producers(version)...)
 }
 
-func TestNamesChangesNothing(t *testing.T) {
-	out, err := strip.Names(smallModule("go1.26.0"))
-	if err != nil || !bytes.Equal(out, smallModule("go1.26.0")) {
-		t.Errorf("got %x, %v", out, err)
-	}
-}
-
 func TestLinesOfASmallModuleGo(t *testing.T) {
 	whole := smallModule("go1.26.0")
 	out, err := strip.Lines(whole)

@@ -15,7 +15,7 @@ func producers(version string) []byte {
 }
 
 func TestOtherGoVersionsAreRefused(t *testing.T) {
-	steps := map[string]func([]byte) ([]byte, error){"Lines": strip.Lines, "Start": strip.Start, "Names": strip.Names}
+	steps := map[string]func([]byte) ([]byte, error){"Lines": strip.Lines, "Start": strip.Start}
 	for version, want := range map[string]string{
 		"go1.28.0":  "built by go1.28,",
 		"go1.28rc1": "built by go1.28,",

@@ -143,11 +143,11 @@ export class NodeLink {
   }
 
   /** Replaces the current socket, which may be dead. Returns the node's end of the new one. */
-  accept(domain: string, recheck: boolean): WebSocket {
+  accept(domain: string): WebSocket {
     if (this.#connection) this.#end(closeReplaced);
     const { 0: theirs, 1: ours } = new WebSocketPair();
     this.#ctx.acceptWebSocket(ours, [tag]);
-    this.#use(ours, domain, new SocketState(this.#store, { recheck }), false);
+    this.#use(ours, domain, new SocketState(this.#store), false);
     this.#mark(undefined);
     return theirs;
   }

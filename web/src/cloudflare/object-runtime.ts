@@ -80,10 +80,8 @@ export class ObjectRuntime {
     this.listening = new Listening(this.store, {
       requestDial: () => this.rendezvous.requestDial(true),
       connected: () => this.link.connected,
-      durable: () => !!this.rendezvous.durable,
-      tellNode: (listening) => {
-        if (this.#nodeKeepsListeners) this.link.tellListening(listening);
-      },
+      durable: () => this.rendezvous.durable,
+      tellNode: (listening) => this.link.tellListening(listening),
       rescheduled: () => void this.alarms.update(),
     });
     const hasMessages = (): boolean =>
@@ -144,7 +142,7 @@ export class ObjectRuntime {
     const listens = (): boolean => this.listening.active;
     return this.rendezvous.answer(request, listens, (domain) => {
       if (this.#identity?.name !== this.rendezvous.name || this.#identity.domain !== domain) void this.#interrupt();
-      const socket = this.link.accept(domain, this.#nodeKeepsListeners);
+      const socket = this.link.accept(domain);
       this.listening.dialled();
       return socket;
     });
@@ -195,10 +193,6 @@ export class ObjectRuntime {
   // The runtime, unless it has yet to start or has ended.
   get #running(): Runtime | undefined {
     return this.#session?.client.ended ? undefined : this.#me;
-  }
-
-  get #nodeKeepsListeners(): boolean {
-    return this.rendezvous.durable !== undefined;
   }
 
   /** Closes the runtime as an eviction would: the next run continues its consumers, rooms and logs. */

@@ -21,7 +21,7 @@ export interface Identity {
 interface Known {
   name?: string | undefined;
   domain?: string;
-  durable?: boolean | undefined;
+  durable?: boolean;
   /** The dials that are recent enough to be replayed. */
   dials: [nonce: string, time: number][];
 }
@@ -51,9 +51,9 @@ export class Rendezvous {
     return !!this.#known.domain;
   }
 
-  /** Whether the last node remembers listening objects through a restart. Undefined if it knows of none. compat(0.7.0) */
-  get durable(): boolean | undefined {
-    return this.#known.durable;
+  /** Whether the last node remembers listening objects through a restart. */
+  get durable(): boolean {
+    return !!this.#known.durable;
   }
 
   /** Before the first dial, the domain is a guess. */
@@ -139,9 +139,8 @@ export class Rendezvous {
   }
 }
 
-function flag(request: Request, header: string): boolean | undefined {
-  const value = request.headers.get(header);
-  return value ? value === "true" : undefined;
+function flag(request: Request, header: string): boolean {
+  return request.headers.get(header) === "true";
 }
 
 class Refusal extends Error {}

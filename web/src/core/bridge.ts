@@ -176,6 +176,10 @@ export class Bridge implements Performer {
       case "presence-changed":
         return this.#emit("presence", { peer: effect.peer, status: effect.status as "live", reason: effect.reason });
       case "session-reset":
+        if (effect.reason === "outdated") {
+          const text = `refusing ${effect.peer}, which is older than hyroute 0.9.0; upgrade that program`;
+          return this.#options.warn({ code: "refused", text });
+        }
         return this.#emit("reset", { peer: effect.peer, doubt: effect.doubt, reason: effect.reason });
       case "gap":
         return this.#emit("gap", { peer: effect.peer });

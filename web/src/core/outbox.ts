@@ -179,7 +179,7 @@ export class Outbox {
     const posted = this.#posted.get(msg);
     if (!posted || posted.settled) return;
     if (outcome !== "rejected") return this.#outcome(posted, outcome);
-    if (reason === "unsupported-payload" && posted.call?.field) return this.fail(posted, unreadable(posted, "it may be too old for CBOR"));
+    if (reason === "unsupported-payload" && posted.call?.field) return this.fail(posted, unreadable(posted, "it cannot decode this CBOR value"));
     const deadlock = (reason === "no-answer" || reason === "expired") && posted.call?.deadlock?.();
     this.fail(posted, deadlock || rejection(reason, posted.to, maybe, this.#nodeOf(posted.to)));
   }

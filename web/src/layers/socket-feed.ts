@@ -1,7 +1,7 @@
 import type { Bytes } from "../base/bytes.ts";
 import type { Port } from "./port.ts";
 
-// A node ends the key after an hour, unless it has version 0.5.0. compat(0.5.0)
+// The node ends the key after an hour, but cannot tell a client that is offline.
 const maxKeyAge = 2 * 3_600_000;
 
 export interface SocketFeedHooks {

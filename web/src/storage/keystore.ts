@@ -103,7 +103,7 @@ export async function recallDomain(url: string): Promise<string | undefined> {
   return (await found.catch(() => []))[0] as string | undefined;
 }
 
-/** Removes all keys. The database stays, because pages of 0.3.0 never close it and would block its deletion. */
+/** Removes all keys. The database stays, because it also has the domains. */
 export function removeKeys(): Promise<void> {
   return withDatabase((database) => database.write("keys", (keys) => keys.clear(), "strict"));
 }

@@ -10,7 +10,7 @@ export const takesDatagrams = `a=${label}\r\n`;
 
 /**
  * A connection's data channels that are unordered and never retransmit. Each side opens one for its own sending,
- * because werift announces its channel as ordered. Both are read, as a peer of 0.7.0 may send on either.
+ * because werift announces its channel as ordered.
  */
 export class DatagramChannel {
   readonly #connection: RTCPeerConnection;

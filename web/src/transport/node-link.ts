@@ -10,7 +10,7 @@ export interface Link extends RelaySocket {
   deadline: number;
   opening: Opening | undefined;
   nonce: string;
-  state: "connecting" | "re-opening" | "logging-in" | "live";
+  state: "connecting" | "logging-in" | "live";
   nextId: number;
   questions: Questions;
   token?: string | undefined;

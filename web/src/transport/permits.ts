@@ -10,7 +10,7 @@ export interface PermitsOptions {
   domain: string;
   /** Whether the runtime uses the node of this domain. */
   hasNode(domain: string): boolean;
-  /** Sends a request to a domain's node. False if there is no connection, or the node is too old to answer. */
+  /** Sends a request to a domain's node. False if there is no connection. */
   send(domain: string, type: "subscribe" | "unsubscribe", body: Record<string, unknown>): boolean;
   /** Closes the direct connections to a peer. */
   revoke(peer: string): void;

@@ -58,7 +58,7 @@ export class SocketMonitor {
   /** The socket is live. `silence` is the limit of a node that sends heartbeats, or 0. */
   start(nonce: string, silence: number): void {
     this.#nonce = nonce;
-    this.watchdog.start(silence, this.progress.marks);
+    this.watchdog.start(silence);
   }
 
   close(): void {
@@ -105,7 +105,7 @@ export class SocketMonitor {
   #dial(settled: (works: boolean) => void): () => void {
     const { ping, nextUrl, open } = this.#hooks;
     const question = { text: ping({ socket: this.#nonce }), answered: (json: Json) => this.announced(json) };
-    const spare = new SpareSocket(nextUrl(), open, settled, this.progress.marks ? question : undefined);
+    const spare = new SpareSocket(nextUrl(), open, settled, question);
     this.#spare = spare;
     return () => spare.close();
   }

@@ -7,7 +7,7 @@ const markKind = 5;
 const echoKind = 6;
 // The mark with which the node says that it is moving a backlog to this client.
 const backlogMark = 0;
-// From this size a message counts as part of a backlog, if the node is too old to say so. compat(0.5.0)
+// From this size a message counts as part of a backlog, on a socket without marks.
 const backlogMessage = 4 << 10;
 const minPacketSize = 2 << 10;
 const maxPacketSize = 256 << 10;
@@ -22,7 +22,7 @@ export interface Measurements {
 /** The progress of one socket, in both directions (docs/internals/flow-control.md). */
 export class SocketProgress {
   readonly meter: Meter;
-  /** The node echoes marks, and answers while a long upload arrives. */
+  /** See `NodeFeatures.marks`. */
   marks = false;
   readonly #write: (envelope: Bytes) => void;
   #backlogUntil = -Infinity;

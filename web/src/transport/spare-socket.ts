@@ -15,7 +15,7 @@ export class SpareSocket {
   #socket: WebSocket | undefined;
 
   /** `settled` is told when it works, and when it has failed. */
-  constructor(url: string, open: (url: string) => WebSocket, settled: (works: boolean) => void, question?: Question) {
+  constructor(url: string, open: (url: string) => WebSocket, settled: (works: boolean) => void, question: Question) {
     this.url = url;
     try {
       const socket = open(url);
@@ -23,9 +23,9 @@ export class SpareSocket {
       socket.onmessage = (greeting) => {
         socket.onmessage = ({ data }) => {
           const json = readJson(data);
-          if (typeof json !== "string") question?.answered(json);
+          if (typeof json !== "string") question.answered(json);
         };
-        if (question) socket.send(question.text);
+        socket.send(question.text);
         this.ready = { socket, greeting };
         settled(true);
       };

@@ -59,7 +59,6 @@ interface Probe {
 export class Watchdog {
   readonly #hooks: WatchdogHooks;
   #idle = 0; // silence after which the node is probed without any other reason; 0 while there is no socket
-  #showsUploads = false; // the node answers while a long upload arrives, so silence is never due to one
   #startedAt = 0;
   #heardAt = 0;
   #sentAt = 0; // of the first send since the node was last heard
@@ -79,8 +78,7 @@ export class Watchdog {
   }
 
   /** Watches a new socket. `silence` is what a node that sends heartbeats gave as its limit, or 0. */
-  start(silence: number, showsUploads = false): void {
-    this.#showsUploads = showsUploads;
+  start(silence: number): void {
     this.#idle = Math.min(idleProbe, Math.max(silence - urgentProbeWait, silence * 0.75) || idleProbe);
     this.#startedAt = this.#heardAt = performance.now();
     this.#sentAt = this.#busyUntil = this.#announcedUntil = 0;
@@ -103,13 +101,11 @@ export class Watchdog {
     this.#announcedUntil = 0;
     if (probe) {
       if (!probe.paused && now < this.#firesAt + redialPause) this.#learn(now - probe.began);
-      // Text that was sent before the probe has probably arrived too.
-      this.#busyUntil -= Math.max(0, probe.busyUntil - now);
       this.#endProbe();
     }
     this.#expectLarge(size);
     if (probe || this.#firesAt < now) this.#wakeAt(now + this.#idle);
-    if (this.#recheck) this.#expectAnswer();
+    if (this.#recheck) this.expectAnswer();
   }
 
   /** The node says that a message of `size` bytes is on its way. */
@@ -125,17 +121,8 @@ export class Watchdog {
    * Notes a session frame. One with payload or a PING asks for an answer. Acknowledgements get none, so only a run of
    * them is worth a probe.
    */
-  sentFrame(size: number, asksAnswer: boolean): void {
-    if (!this.#showsUploads) this.#expectLarge(size);
-    if (asksAnswer || ++this.#acks >= acksPerProbe) this.#expectAnswer();
-  }
-
-  /** Notes a JSON message. Nothing acknowledges those, so all of them may still be ahead of a probe. */
-  sentText(size: number): void {
-    const now = performance.now();
-    const until = Math.min(Math.max(now, this.#busyUntil) + transferTime(size), now + maxProbeWait);
-    if (!this.#showsUploads) this.#busyUntil = until;
-    this.#expectAnswer();
+  sentFrame(asksAnswer: boolean): void {
+    if (asksAnswer || ++this.#acks >= acksPerProbe) this.expectAnswer();
   }
 
   /**
@@ -175,7 +162,8 @@ export class Watchdog {
     return this.#idle < idleProbe;
   }
 
-  #expectAnswer(): void {
+  /** Notes a send that the node must answer. */
+  expectAnswer(): void {
     if (this.#probe) this.#dialWithin(this.#probe, answerLate + this.#sparePause(this.#probe));
     if (this.#sentAt || this.#probe) return;
     const now = performance.now();

@@ -27,7 +27,7 @@ export const idle = (): Promise<void> => new Promise((resolve) => setImmediate(r
 
 /** A port in virtual time that reports what its layer does. */
 export class FakePort implements Port {
-  readonly state = { connected: true, opening: false, renewable: false, notifies: false };
+  readonly state = { connected: true, opening: false, renewable: false };
   revoked = false;
   hasRules = false;
   sendDatagrams?: NonNullable<Port["sendDatagrams"]>;

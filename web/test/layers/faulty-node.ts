@@ -174,8 +174,6 @@ export class MemoryLog {
   history: ((entries: StoredEntry[]) => StoredEntry[]) | undefined;
   holdsReads = false;
   full = false;
-  /** Like a node of 0.3.0, it tells no position after an append, and knows no `tail`. */
-  released = false;
   // The index at which each run ended.
   readonly #runs = [0, Infinity];
 
@@ -212,7 +210,7 @@ export class MemoryLog {
       return encodeRequest({ info, run, version, ...head }, concat(encoded));
     }
     if (q.do === "read") {
-      const tail = q.tail && !this.released;
+      const tail = q.tail;
       const { index, entries, marks, snapshot } = change(this.#page(q.index ?? 0, tail));
       info.snapshotBytes = snapshot?.data.length ?? 0;
       const head = { info, run, index, end: Math.max(this.entries.length, index + entries.length), marks };
@@ -229,7 +227,7 @@ export class MemoryLog {
       const entry = { writer: q.writer, first, entry: reader.bytes(reader.number()) };
       for (const list of [this.entries, this.seen.entries]) list.push(entry);
     }
-    const position = q.do === "append" && !this.released && { run, index: this.entries.length };
+    const position = q.do === "append" && { run, index: this.entries.length };
     return encodeRequest({ info, version, offset: q.size, ...position }, new Uint8Array());
   }
 

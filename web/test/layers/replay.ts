@@ -58,7 +58,6 @@ class Replay {
     else if ("datagram" in step) this.#deliverDatagram(step);
     else if ("change" in step) port.tell(step.change);
     else if ("renewable" in step) port.state.renewable = true;
-    else if ("notifies" in step) port.state.notifies = step.notifies;
     else if ("rules" in step) {
       port.hasRules = true;
       port.tell("recheck");

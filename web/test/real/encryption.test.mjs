@@ -92,15 +92,13 @@ test("a node that withholds prekeys downgrades prefer, but neither require nor a
   const receiver = await node.join(t, { name: "withheld", encryption: "off" });
   echo(receiver);
   const pins = { withheld: receiver.fingerprint };
-  for (const change of [undefined, (text) => text.replace('"prekeys":true', '"other":true')]) {
-    const WebSocket = recording(change);
-    for (const options of [{ encryption: "require" }, { pins }]) {
-      const me = await node.join(t, { ...options, WebSocket });
-      await assert.rejects(me.send(receiver.address, marker), { code: "not-encrypted", maybe: false });
-    }
-    assert.ok(!leaked(WebSocket));
-    assert.equal((await (await node.join(t, { WebSocket })).request(receiver.address, marker)).encrypted, false);
+  const WebSocket = recording();
+  for (const options of [{ encryption: "require" }, { pins }]) {
+    const me = await node.join(t, { ...options, WebSocket });
+    await assert.rejects(me.send(receiver.address, marker), { code: "not-encrypted", maybe: false });
   }
+  assert.ok(!leaked(WebSocket));
+  assert.equal((await (await node.join(t, { WebSocket })).request(receiver.address, marker)).encrypted, false);
 });
 
 test("a pinned name is neither written to nor heard from when another runtime has it", async (t) => {

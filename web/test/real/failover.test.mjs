@@ -43,7 +43,7 @@ test("one attempt passes a broken and a paused node, and a node that falls silen
     await serve(t, (socket) => socket.terminate()),
     await serve(t, () => opens.length || pass(1000)),
     await serve(t, (socket) => {
-      const body = { nonce: "n".repeat(22), domain, silence: 2500 };
+      const body = { nonce: "n".repeat(22), domain, protocol: 2, silence: 2500 };
       socket.send(JSON.stringify({ id: 0, type: "handshake", from: "mn:/session", to: "mn:/client", body }));
       socket.once("message", (text) => opens.push(JSON.parse(text).body.heartbeat));
     }),
@@ -59,4 +59,20 @@ test("one attempt passes a broken and a paused node, and a node that falls silen
   await stub.close();
   assert.deepEqual(opens, [true]);
   assert.ok(error.message.startsWith(`the connection to ${urls[2]} failed (the node sent nothing for`), error.message);
+});
+
+test("a node without the protocol number is refused for good, with the upgrade step", async (t) => {
+  const url = await serve(t, (socket) => {
+    const body = { nonce: "n".repeat(22), domain, recheck: true };
+    socket.send(JSON.stringify({ id: 0, type: "handshake", from: "mn:/session", to: "mn:/client", body }));
+    socket.on("message", () => assert.fail("the client has logged in"));
+  });
+  const events = [];
+  const error = await new Promise((accepted) => {
+    const push = (make) => events.push(make(1));
+    new NodeStub({ url, WebSocket, opening: new Promise(() => {}), accepted, push, warn: () => {} }).connect();
+  });
+  assert.equal(error.code, "no-message-node");
+  assert.match(error.message, /is older than this client.*upgrade the node first/);
+  assert.equal(events.at(-1).status, "failed");
 });

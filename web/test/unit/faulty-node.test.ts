@@ -248,7 +248,6 @@ eachSeed("the log", async (random, honest) => {
   const faults = honest ? (page: Page): Page => page : pageFaults(random, node);
   // For each entry of the log, what ends the claim to it.
   let release: (() => void)[] = [];
-  log.released = random.below(3) === 0;
   log.holdsReads = true;
   follower.restart(false);
 
@@ -290,7 +289,7 @@ eachSeed("the log", async (random, honest) => {
     log.full = action < 3;
     if (action < 20) await append(random.below(3));
     else if (action < 24) follower.restart(action > 20);
-    else if (action === 24) cut(honest && !log.released ? random.below(log.entries.length) : 0);
+    else if (action === 24) cut(honest ? random.below(log.entries.length) : 0);
     else if (action < 27 && log.entries.length > 0) {
       log.holdsReads = false;
       await writeSnapshot(writers[0]!, step);

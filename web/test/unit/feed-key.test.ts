@@ -45,7 +45,6 @@ class SocketPort extends FakePort {
 
 test("a member deletes a key after two hours, and asks for the socket again once it has a new one", async () => {
   const port = new SocketPort();
-  port.state.notifies = true;
   const joined = new Rooms(port).join("r", {});
   await idle();
   await port.welcome(1);

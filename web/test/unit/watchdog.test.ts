@@ -47,17 +47,17 @@ function play(t: TestContext, line, throttle = (time: number) => time) {
     },
   });
   const actions = {
-    frame: (size) => watchdog.sentFrame(size, true),
-    ack: (size) => watchdog.sentFrame(size, false),
-    acks: (count) => Array.from({ length: count }, () => watchdog.sentFrame(20, false)),
-    text: (size) => watchdog.sentText(size),
+    frame: () => watchdog.sentFrame(true),
+    ack: () => watchdog.sentFrame(false),
+    acks: (count) => Array.from({ length: count }, () => watchdog.sentFrame(false)),
+    text: () => watchdog.expectAnswer(),
     heard: (size) => watchdog.heard(size),
     announced: (size) => watchdog.announced(size),
     suspect: () => watchdog.suspect(),
   };
   for (const [time, kind, size] of line.events ?? []) at(time, () => actions[kind](size));
   watchdog.reopenRefused(line.refused ?? 0);
-  watchdog.start(line.silence ?? 0, line.marks);
+  watchdog.start(line.silence ?? 0);
   while (!got.dead) {
     const next = [...timers].reduce((first, timer) => (timer.at < first.at ? timer : first));
     if (next.at > (line.until ?? 3_600_000)) break;

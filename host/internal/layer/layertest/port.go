@@ -69,7 +69,7 @@ func (p *Port) Self() layer.Self {
 	return layer.Self{Runtime: "runtime" + me, Address: "hyperty" + me, Domain: "example.com", Run: "run"}
 }
 
-// Node follows the steps change, renewable and notifies.
+// Node follows the steps change and renewable.
 func (p *Port) Node() layer.Node {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -73,7 +73,7 @@ func (l *Log) prove(ctx context.Context, q roomwire.LogRequest) (proof []byte, f
 	if err != nil {
 		return nil, false, err
 	}
-	records, err := roomwire.ReadLogRecords(payload, answer.Version)
+	records, err := roomwire.ReadLogRecords(payload)
 	if err != nil {
 		return nil, false, l.failure(layer.UnsupportedPayload, "", err.Error())
 	}

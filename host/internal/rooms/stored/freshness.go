@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	firstChainedWriter = 1 << 49 // writers from this ID on declare every skipped number; 0.3.0 uses lower IDs
+	firstChainedWriter = 1 << 49 // writers from this ID on declare every skipped number (stored(0.3.0))
 	markKeys           = 1 << 48 // a writer's key is its ID modulo this, so that no key is an ID
 	maxInPosition      = 32
 	maxWriters         = 1 << 16
@@ -39,7 +39,7 @@ func newFreshness(e envelopes, c *cursor) freshness {
 		return f
 	}
 	label, labelled := c.ahead[0]
-	valid := labelled && label/2 == c.Index // a reader of 0.3.0 passes marks on without updating them
+	valid := labelled && label/2 == c.Index // stored(0.3.0): its snapshots have stale labels
 	f.complete = c.Index == 0 || valid && label%2 == 1
 	for _, writer := range c.parsed {
 		if !labelled || writer >= markKeys {

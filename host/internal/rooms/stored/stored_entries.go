@@ -7,10 +7,10 @@ import (
 
 // This file has the part of a reader that turns the node's records into items.
 
-func (r *reader) readRecords(p *page) (known bool, err error) {
-	records, err := roomwire.ReadLogRecords(p.payload, p.Version)
+func (r *reader) readRecords(p *page) error {
+	records, err := roomwire.ReadLogRecords(p.payload)
 	if err != nil {
-		return false, r.log.failure(layer.UnsupportedPayload, "", err.Error())
+		return r.log.failure(layer.UnsupportedPayload, "", err.Error())
 	}
 	r.cursor.Run = p.Run
 	if p.Index > r.cursor.Index {
@@ -19,19 +19,17 @@ func (r *reader) readRecords(p *page) (known bool, err error) {
 		r.window.cut = true
 		r.emit(&Item{Type: Gap, Boundary: &Boundary{}})
 	}
-	known = len(records) > 0
 	for _, x := range records {
 		r.cursor.Index += x.Skipped
 		for ; len(x.Body) > 0 && !r.stopped; x.LogBatch = x.Skip(1) {
-			cameEarly := r.readFirst(&x)
-			known = known && cameEarly
+			r.readFirst(&x)
 		}
 	}
-	return known, nil
+	return nil
 }
 
-// readFirst reads the first index of a record, and reports whether its entry had come early.
-func (r *reader) readFirst(x *roomwire.LogRecord) (cameEarly bool) {
+// readFirst reads the first index of a record.
+func (r *reader) readFirst(x *roomwire.LogRecord) {
 	if x.Kind == roomwire.RecordEntries {
 		r.window.count++
 	}
@@ -40,13 +38,11 @@ func (r *reader) readFirst(x *roomwire.LogRecord) (cameEarly bool) {
 		r.readNotice(&x.LogBatch)
 	case r.cursor.cameEarly(x.Writer, x.First):
 		r.cursor.takeStored(x.Writer, x.First)
-		return true
 	case x.Kind == roomwire.RecordErased:
 		r.readErased(&x.LogBatch)
 	default:
 		r.readStored(x)
 	}
-	return false
 }
 
 func (r *reader) readStored(x *roomwire.LogRecord) {

@@ -32,7 +32,7 @@ func acquire(t *testing.T, l *Lease) *Term {
 func TestHeldUntilResigned(t *testing.T) {
 	s := natstest.Single(t)
 	first := acquire(t, open(t, s, time.Hour))
-	first.Serve(func() int { return 1 })
+	first.Serve()
 	other := open(t, s, time.Hour)
 	brief, cancel := context.WithTimeout(t.Context(), 2*tick)
 	defer cancel()
@@ -99,15 +99,7 @@ func TestUnfitHolderGivesWayToAnEligibleNode(t *testing.T) {
 	second := open(t, s, time.Hour)
 	second.Node = 1<<63 + 5
 	holder := Holder{Term: acquire(t, second).ID}
-	if node, named := holder.Node(); node != second.Node || !named {
+	if node := holder.Node(); node != second.Node {
 		t.Errorf("the term %s names the node %d", holder.Term, node)
-	}
-}
-
-func TestTermOfAnEarlierReleaseNamesNoNode(t *testing.T) {
-	for _, term := range []string{"", "ABCDEF234567ABCDEF234567AB", "ZZCDEF234567ABCDEF234567AB"} {
-		if node, named := (Holder{Term: term}).Node(); named {
-			t.Errorf("the term %q names the node %d", term, node)
-		}
 	}
 }

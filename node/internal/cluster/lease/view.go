@@ -15,16 +15,14 @@ type Holder struct {
 	Term     string `json:"term"` // empty: the lease is free
 	Revision uint64 `json:"revision"`
 	Serving  bool   `json:"serving"`
-	Format   int    `json:"format,omitempty"` // of the journal; it implies Serving. Releases up to 0.4.0 send none
+	Format   int    `json:"format,omitempty"` // release 0.9.0 may send this in place of Serving. protocol(1)
 	Resigned bool   `json:"resigned,omitempty"`
 }
 
-// Node returns the holder's Lease.Node. named is false for holders of releases up to 0.4.0, which send no ID.
-// compat(0.4.0)
-func (h Holder) Node() (node uint64, named bool) {
-	var random string
-	_, err := fmt.Sscanf(h.Term, termFormat, &node, &random)
-	return node, err == nil
+// Node returns the holder's Lease.Node, or 0 if the lease is free.
+func (h Holder) Node() (node uint64) {
+	_, _ = fmt.Sscanf(h.Term, termFormat, &node, new(string))
+	return node
 }
 
 // A view is what one node knows of the lease. It measures silence in ticks that the node has processed, so a node that
@@ -70,7 +68,7 @@ func (v *view) announced(h Holder) {
 	defer v.mu.Unlock()
 	if h.Revision >= v.holder.Revision || h.Term == v.holder.Term {
 		h.Revision = max(h.Revision, v.holder.Revision)
-		h.Serving = h.Serving || h.Format > 0
+		h.Serving, h.Format = h.Serving || h.Format > 0, 0
 		v.heard = heardTicks
 		v.set(h)
 	}
@@ -89,7 +87,6 @@ func (v *view) set(h Holder) {
 	if old := v.holder; h.Term == old.Term {
 		h.Serving = h.Serving || old.Serving
 		h.Resigned = h.Resigned || old.Resigned
-		h.Format = max(h.Format, old.Format)
 	}
 	v.holder.Revision = h.Revision
 	if h != v.holder || v.silence >= v.limit {

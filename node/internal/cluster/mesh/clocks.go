@@ -32,7 +32,6 @@ func (r clockReading) steppedSince(earlier clockReading) bool {
 
 // A peerClock is what a node knows of one peer's clock. Mesh.mu guards it.
 type peerClock struct {
-	answers  bool          // the peer has sent a request, so it is of a release that answers them
 	asked    clockReading  // when the request in flight was sent; zero if there is none
 	measured clockReading  // zero until the first answer
 	ahead    time.Duration // the least by which this node's clock is ahead of the peer's; negative if it is behind
@@ -70,7 +69,6 @@ func (c *clocks) ask(p *Peer) {
 }
 
 func (c *clocks) answer(from *Peer, _ []byte) {
-	from.clock.answers = true
 	from.out.add(clockAnswer, true, binary.BigEndian.AppendUint64(nil, uint64(c.read().now.UnixMilli())))
 }
 
@@ -106,7 +104,7 @@ func (c *clocks) tick() {
 		c.ask(p)
 		if measured := p.clock.measured; !measured.now.IsZero() && !now.steppedSince(measured) {
 			offsets = append(offsets, p.clock.ahead)
-		} else if p.clock.answers || !p.Synced() {
+		} else {
 			pending = true
 		}
 	}

@@ -31,12 +31,6 @@ func clockAhead(ahead time.Duration) *testClock {
 	return c
 }
 
-// asOldRelease makes a node neither ask for the time nor answer.
-func asOldRelease(n *testNode) {
-	n.Handle(clockRequest, nil)
-	n.Handle(clockAnswer, nil)
-}
-
 func (n *testNode) expectTrusted(t *testing.T) {
 	t.Helper()
 	if n.Ready() != nil || !n.View().Eligible || !n.ClockTrusted() || n.ClockSkew() != 0 {
@@ -127,19 +121,6 @@ func TestDelaysAndPausesAreNotSkew(t *testing.T) {
 				}
 			}
 		}
-	})
-}
-
-func TestNodesThatDoNotCompareClocksAreNoEvidence(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var w network
-		n := w.start(t, timeout, clockAhead(time.Hour).use, func(n *testNode) {
-			n.Handle(clockRequest, nil) // an old release would not have sent it
-		})
-		w.start(t, timeout, asOldRelease)
-		w.start(t, timeout, asOldRelease)
-		time.Sleep(timeout / 2)
-		n.expectTrusted(t)
 	})
 }
 

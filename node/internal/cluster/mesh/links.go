@@ -1,7 +1,6 @@
 package mesh
 
 import (
-	"cmp"
 	"encoding/binary"
 	"slices"
 )
@@ -136,10 +135,4 @@ func (l *links) awaited() bool {
 	return slices.ContainsFunc(l.mesh.Peers(), func(p *Peer) bool {
 		return !p.Synced() && l.reports[p.id].version == 0
 	})
-}
-
-// outranks reports whether this node would stay in service rather than another, if nothing else were known.
-func (l *links) outranks(id uint64) bool {
-	other := l.reports[id]
-	return cmp.Or(cmp.Compare(l.own.standing, other.standing), breakTie(l.own, other)) < 0
 }

@@ -51,9 +51,10 @@ const (
 	Excuses
 	ObjectCall
 	ObjectReply
-	TopicNodes
+	nodeProtocols
 	TopicRequests
 	TopicStream
+	Outdated
 )
 
 const (
@@ -87,16 +88,17 @@ type Config struct {
 
 // A Mesh is one node's view of the others. Handlers run one at a time and must not block.
 type Mesh struct {
-	config   Config
-	id       uint64 // random for each run of the node
-	tick     time.Duration
-	handlers [256]func(from *Peer, record []byte)
-	tables   []*Table
-	quorum   quorum
-	links    links
-	service  service
-	clocks   clocks
-	live     atomic.Pointer[[]*Peer]
+	config    Config
+	id        uint64 // random for each run of the node
+	tick      time.Duration
+	handlers  [256]func(from *Peer, record []byte)
+	tables    []*Table
+	quorum    quorum
+	links     links
+	service   service
+	clocks    clocks
+	protocols protocols
+	live      atomic.Pointer[[]*Peer]
 
 	sent, resent atomic.Uint64
 
@@ -130,7 +132,8 @@ func New(c Config) *Mesh {
 	m.Handle(clockRequest, m.clocks.answer)
 	m.Handle(clockAnswer, m.clocks.measure)
 	m.Handle(linkReport, m.links.receive)
-	m.Handle(tablesSent, func(from *Peer, _ []byte) { from.synced.Store(true) })
+	m.protocols = newProtocols(m)
+	m.Handle(tablesSent, m.protocols.tablesSent)
 	return m
 }
 
@@ -140,7 +143,8 @@ func (m *Mesh) Handle(kind Kind, handler func(from *Peer, record []byte)) { m.ha
 // OnCutOff sets the handler that runs when this node loses the cluster or goes out of service. Call it before Start.
 func (m *Mesh) OnCutOff(handler func()) { m.quorum.onCutOff = handler }
 
-// Start joins the mesh, and gives running nodes a moment to send their tables.
+// Start joins the mesh, and gives running nodes a moment to send their tables. It returns ErrOldMember if one of
+// those is too old, before this node has taken any part in the cluster's work.
 func (m *Mesh) Start() error {
 	for _, subject := range []string{subjectOf(m.id), Everyone} {
 		stop, err := m.config.Transport.Subscribe(subject, m.receive)
@@ -163,6 +167,10 @@ func (m *Mesh) Start() error {
 	for m.pause() && m.Stats().Nodes <= len(m.Peers()) {
 	}
 	m.mu.Lock()
+	if len(m.protocols.refused) > 0 {
+		m.mu.Unlock()
+		return ErrOldMember
+	}
 	m.clocks.tick()
 	m.service.tick() // decide on service before the first client connects
 	m.mu.Unlock()
@@ -301,7 +309,7 @@ func (m *Mesh) receive(packet []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch p := m.peers[h.from]; {
-	case !ok || m.ctx.Err() != nil:
+	case !ok || m.ctx.Err() != nil || m.protocols.refuses(h.from):
 	case h.from == m.id:
 		m.quorum.unheard = 0
 	case h.flags&flagLeaving != 0:
@@ -339,7 +347,7 @@ func (m *Mesh) admit(p *Peer) {
 	m.live.Store(new(append(slices.Clone(m.Peers()), p)))
 	m.quorum.size = max(m.quorum.size, len(m.Peers())+1)
 	m.links.greet(p)
-	m.clocks.ask(p) // before tablesSent, by which the peer knows whether this node compares clocks
+	m.clocks.ask(p)
 	for _, t := range m.tables {
 		t.sendAll(p)
 	}
@@ -380,6 +388,7 @@ func (m *Mesh) check() {
 		}
 	}
 	m.quorum.tick(limit, stalled)
+	m.protocols.tick()
 	m.clocks.tick()
 	m.service.tick()
 }

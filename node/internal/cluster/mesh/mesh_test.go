@@ -3,6 +3,7 @@ package mesh
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -26,6 +27,7 @@ type network struct {
 }
 
 type testNode struct {
+	startError error // what Start must return
 	*Mesh
 	table    *Table
 	network  *network
@@ -104,8 +106,8 @@ func (w *network) start(t *testing.T, timeout time.Duration, prepare ...func(*te
 			}
 		}
 	}()
-	if err := n.Start(); err != nil {
-		t.Fatal(err)
+	if err := n.Start(); !errors.Is(err, n.startError) {
+		t.Fatal("Start gave", err)
 	}
 	t.Cleanup(n.Close)
 	return n

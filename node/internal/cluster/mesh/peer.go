@@ -102,7 +102,7 @@ func (p *Peer) receive(h header, data []byte) {
 }
 
 func (p *Peer) dispatch(data []byte) {
-	for len(data) > 0 {
+	for len(data) > 0 && !p.Gone() { // a handler may remove the peer
 		if size := recordSize(data); len(p.partial) == 0 && size <= len(data) {
 			p.handle(data[:size])
 			data = data[size:]

@@ -153,7 +153,7 @@ func TestQueueOwnerStaysInService(t *testing.T) {
 			a.expect(t, "nodes=2 ready=true sheds=0")
 			b.expect(t, "nodes=2 ready=false sheds=1")
 			c.expect(t, "nodes=3 ready=true sheds=0")
-			if view := b.View(); view.Eligible || !view.Unfit || !a.View().OutranksLost || view.OutranksLost {
+			if view := b.View(); view.Eligible || !view.Unfit {
 				t.Errorf("the owner sees %+v, and the other %+v", a.View(), view)
 			}
 		})
@@ -222,27 +222,6 @@ func TestNodeThatStartsWithoutALinkDisplacesNobody(t *testing.T) {
 			late.expect(t, "nodes=3 ready=true sheds=1")
 		})
 	}
-}
-
-func TestNodeStandsAsideForOneThatCannot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var w network
-		ignoreReports := func(n *testNode) { n.Handle(linkReport, nil) }
-		old := w.start(t, timeout, ignoreReports)
-		hideReports := func(n *testNode) {
-			n.Handle(linkReport, func(from *Peer, record []byte) {
-				if from.id != old.id {
-					n.links.receive(from, record)
-				}
-			})
-		}
-		owner, third := w.start(t, timeout, hideReports), w.start(t, timeout, hideReports)
-		owner.SetOwner(true)
-		w.setBoth(old, owner, false)
-		time.Sleep(3 * timeout)
-		owner.expect(t, "nodes=2 ready=false sheds=1")
-		third.expect(t, "nodes=3 ready=true sheds=0")
-	})
 }
 
 func TestNodeStandsAsideForAHiddenOne(t *testing.T) {

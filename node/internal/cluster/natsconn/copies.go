@@ -11,8 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// copySubject, followed by a member's peer id, is where that member answers with a copyReport. Members before 0.5.0
-// do not answer.
+// copySubject, followed by a member's peer id, is where that member answers with a copyReport.
 const copySubject = "copy."
 
 // A copyReport is what a member says about its copy of the data.

@@ -125,7 +125,7 @@ func (j joinCheck) refuse(ctx context.Context, members map[string]string, others
 }
 
 // removeStaleVoters removes stopped servers that have a vote but hold no replica. Version 0.2.0 let such servers join.
-// compat(0.2.0)
+// stored(0.2.0)
 func (j joinCheck) removeStaleVoters(ctx context.Context, ids []string) {
 	for _, id := range ids {
 		ctx, cancel := context.WithTimeout(ctx, attemptTimeout)

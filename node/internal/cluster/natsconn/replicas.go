@@ -113,8 +113,7 @@ func (r *Replicas) replaceCopy(damage error, others map[string]copyReport) {
 					twoDamagedAdvice+" (docs/cluster.md#a-damaged-member)", "cause", damage)
 				return
 			}
-			r.Conn.Logger.Error("this member will fetch its copy again when both others are up to date and run 0.5.0 "+
-				"or later (docs/cluster.md#a-damaged-member)", "cause", damage)
+			r.Conn.Logger.Error("this member will fetch its copy again when both others are up to date (docs/cluster.md#a-damaged-member)", "cause", damage)
 		})
 		return
 	}

@@ -13,8 +13,7 @@ import (
 )
 
 const (
-	// waitingSubject is where a member repeats its name while it waits with a damaged copy. Members up to 0.5.0 do not.
-	// compat(0.5.0)
+	// waitingSubject is where a member repeats its name while it waits with a damaged copy.
 	waitingSubject  = "waiting"
 	waitingLifetime = time.Second
 	// absenceLimit is how long a damaged member lets another one run alone, in case the third is about to start.

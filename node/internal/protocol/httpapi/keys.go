@@ -131,8 +131,8 @@ func (t *keyTable) once(c *call, run func() *response) *response {
 	return result
 }
 
-// identify returns the ID of a call's key. A key that version 0.3.0 stored with its quotes keeps that ID until it
-// expires. compat(0.3.0)
+// identify returns the ID of a call's key. A key that release 0.3.0 stored with its quotes keeps that ID until it
+// expires. stored(0.3.0)
 func (t *keyTable) identify(user string, c *call) hash {
 	idOf := func(key string) hash {
 		sum := sha256.Sum256(fmt.Appendf(nil, "%q%s", user, key))

@@ -94,7 +94,7 @@ func (l *lossReporter) missed(revision uint64, confirms bool) bool {
 	if losses == nil || !cons.durable {
 		return false
 	}
-	if !confirms { // compat(0.7.0)
+	if !confirms { // a peer node
 		losses.Told(revision)
 	}
 	return confirms && losses.Untold() && revision == losses.Revision()

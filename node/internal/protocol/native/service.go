@@ -118,7 +118,8 @@ type request struct {
 	message.DestinationRequest
 	positions.Request
 	AfterID string `json:"afterId"` // see sendOrder
-	// Try is 1 for a send, and 2 for one that may have arrived before. Clients up to 0.8.0 leave it out.
+	// Try is 1 for a send, and 2 for one that may have arrived before. Peer nodes, the HTTP API and sends that
+	// were stored before release 0.9.0 leave it out.
 	Try int `json:"try"`
 
 	service *Service
@@ -131,7 +132,7 @@ type request struct {
 }
 
 // decode parses the request, and maps the extended operations to the plain ones. A plain send or consume ignores the
-// extended fields, whatever their type, because older clients pass on any option that an application gives them.
+// extended fields, whatever their type, because JavaScript clients pass on any option that an application gives them.
 func (r *request) decode(head []byte) error {
 	err := json.Unmarshal(head, r)
 	switch r.Do {

@@ -67,6 +67,6 @@ func (w *workload) room(window, pending int) int {
 	if !w.hasIdleHandler() {
 		return window - pending
 	}
-	// The second bound is for the queue of a peer that is too old to limit each group.
+	// The second bound limits the messages that wait behind their groups.
 	return min(window-w.runnable, max(window, defaultWindow)*w.concurrency-pending)
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // tombstoneCheck is the check value of a tombstone, an empty log that marks its room as permanently deleted. No secret
-// produces this value, so a node of version 0.3.0, which does not know tombstones, refuses writers too. compat(0.3.0)
+// produces this value.
 const tombstoneCheck = "deleted"
 
 // Delete removes the log of a request's room, whatever its secret. If q.ID is set, only the log with that ID is

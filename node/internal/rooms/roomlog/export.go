@@ -15,7 +15,6 @@ type Exporter struct {
 	summaries map[uint64][]byte // by journal entry ID
 	blocks    map[uint64]bool   // the IDs of the blocks that were not deleted
 	lastID    uint64
-	format    byte
 }
 
 func aboutBlobs(kind journal.Kind) bool {
@@ -37,16 +36,11 @@ func (x *Exporter) Scan(record []byte) error {
 		}
 		if kind == journal.OffloadedLog {
 			x.summaries[id] = slices.Clone(data)
-		} else if !aboutBlobs(kind) {
-			x.format = max(x.format, kind.Format())
 		}
 		return false
 	})
 	return err
 }
-
-// Format returns the format of the resulting records.
-func (x *Exporter) Format() int { return int(max(x.format, journal.RoomLog.Format())) }
 
 // Filter passes a record to visit without the entries about blobs, without blocks left by an interrupted copy of an
 // offloaded log, and without deleted blocks, which hold removed entries.

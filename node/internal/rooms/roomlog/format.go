@@ -234,7 +234,7 @@ func (x *snapshot) restorePart(b block) bool {
 }
 
 // restoreCharges charges a restored snapshot to the quotas. A snapshot stored by version 0.3.0 lists no charges, and is
-// charged to the user who uploaded it. compat(0.3.0)
+// charged to the user who uploaded it. stored(0.3.0)
 func (x *snapshot) restoreCharges(s *storage) {
 	if x.byQuota == nil && len(x.parts) > 0 {
 		x.byQuota = split(x.parts[0].user, x.charge(), 0)

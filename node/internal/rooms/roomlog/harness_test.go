@@ -89,9 +89,6 @@ func exported(t *testing.T, disk *journaltest.Log, stream blob.Stream) *journalt
 	var x Exporter
 	target := &journaltest.Log{}
 	store := func(record []byte) error {
-		if format := journal.FormatOf(record); int(format) > x.Format() || x.Format() != 2 && x.Format() != 4 {
-			t.Errorf("a record of format %d is in an archive of format %d", format, x.Format())
-		}
 		_, err := target.Append(t.Context(), record, 1)
 		return err
 	}
@@ -175,7 +172,7 @@ func (n *node) tryRead(room string, from roomwire.LogPosition) (v view, err erro
 
 // tryReadLast reads what follows a position, or with a positive count the last entries up to it.
 func (n *node) tryReadLast(room string, at roomwire.LogPosition, last int) (v view, err error) {
-	read := roomwire.LogRequest{Do: roomwire.LogRead, Room: room, Check: n.secret, Version: roomwire.LogVersion}
+	read := roomwire.LogRequest{Do: roomwire.LogRead, Room: room, Check: n.secret}
 	read.Last = last
 	if last == 0 {
 		v.start = at.Index
@@ -203,7 +200,7 @@ func (n *node) tryReadLast(room string, at roomwire.LogPosition, last int) (v vi
 			v.snapshot = n.fetchRest(room, a, payload)
 			payload = nil
 		}
-		records, err := roomwire.ReadLogRecords(payload, a.Version)
+		records, err := roomwire.ReadLogRecords(payload)
 		check(n.t, err)
 		for _, x := range records {
 			v.add(x)

@@ -3,7 +3,6 @@ package roomlog
 import (
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/internal/storage/journal/journaltest"
@@ -17,53 +16,21 @@ func (n *node) erase(q roomwire.LogRequest, by Eraser) int {
 	return a.Erased
 }
 
-// readReleased makes one request of a reader up to 0.5.0, and returns its position afterwards and the log's end.
-func (n *node) readReleased(at roomwire.LogPosition) (next roomwire.LogPosition, end uint64) {
-	n.t.Helper()
-	a, payload, err := n.Read(&roomwire.LogRequest{Do: roomwire.LogRead, Room: "chat", LogPosition: at}, unlimited)
-	check(n.t, err)
-	batches, err := roomwire.ReadLogBatches(payload)
-	check(n.t, err)
-	for _, b := range batches {
-		count, _ := b.Count()
-		a.Index += count
-	}
-	return a.LogPosition, a.End
-}
-
-func TestAReleasedReaderGetsCurrentAfterAnErasureAndARestart(t *testing.T) {
+// The readers of release 0.5.0 counted only the entries that they got, and the node added the rest to the run.
+func TestAPositionThatWasSavedShiftedContinues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := start(t, &journaltest.Log{}, roomy)
 		check(t, n.append("chat", 1, 1, "a", "b", "c", "d"))
 		n.erase(roomwire.LogRequest{Writer: 1, First: 2}, Eraser{User: "alice"})
-		at, goal := n.readReleased(roomwire.LogPosition{})
-		n.erase(roomwire.LogRequest{Writer: 1, First: 4}, Eraser{User: "alice"})
-		n = n.restart()
-		for requests := 0; at.Index < goal; requests++ {
-			if requests > maxRepeats+1 {
-				t.Fatalf("the reader is stuck at %d of %d", at.Index, goal)
-			}
-			at, _ = n.readReleased(at)
-		}
-		check(t, n.append("chat", 1, 5, "e"))
-		if next, end := n.readReleased(at); next.Index != at.Index+1 || end != next.Index {
-			t.Errorf("after %d, the reader is at %d of %d", at.Index, next.Index, end)
-		}
-	})
-}
-
-func TestAReleasedReaderThatPollsGetsNoGap(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := start(t, nil, roomy)
-		check(t, n.append("chat", 1, 1, "a", "b"))
-		n.erase(roomwire.LogRequest{Writer: 1, First: 2}, Eraser{User: "alice"})
-		var at roomwire.LogPosition
-		for range 3 * maxRepeats {
-			at, _ = n.readReleased(at)
-			time.Sleep(repeatTime + time.Millisecond)
-		}
-		if at.Index != 1 {
-			t.Errorf("the reader is at %d", at.Index)
+		q := roomwire.LogRequest{Do: roomwire.LogRead, Room: "chat"}
+		a, _, err := n.Read(&q, unlimited)
+		check(t, err)
+		q.LogPosition = roomwire.LogPosition{Run: a.Run + 1, Index: 2} // after "a" and "c"
+		a, payload, err := n.Read(&q, unlimited)
+		check(t, err)
+		records, err := roomwire.ReadLogRecords(payload)
+		if check(t, err); a.LogPosition != q.LogPosition || len(records) == 0 || records[0].First != 4 {
+			t.Errorf("got %+v at %+v", records, a.LogPosition)
 		}
 	})
 }
@@ -83,9 +50,9 @@ func TestFindingAndErasingReachEachStepOfASearch(t *testing.T) {
 	numbers := []uint64{1, searchStep, searchStep + 1, count}
 	for _, number := range numbers {
 		q := roomwire.LogRequest{Do: roomwire.LogFind, Room: "chat", Writer: 1, First: number}
-		a, payload, err := n.Read(&q, unlimited)
+		_, payload, err := n.Read(&q, unlimited)
 		check(t, err)
-		records, err := roomwire.ReadLogRecords(payload, a.Version)
+		records, err := roomwire.ReadLogRecords(payload)
 		if err != nil || len(records) != 1 || records[0].First != number {
 			t.Errorf("found %+v for %d: %v", records, number, err)
 		}

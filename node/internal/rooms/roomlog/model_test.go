@@ -63,7 +63,6 @@ type model struct {
 	seen      map[string]int
 	stages    stageRecorder
 	check     string // of the logs' secret
-	released  map[string]*releasedReader
 }
 
 // TestModel checks that a log has exactly what it accepted, whatever is repeated, refused, replaced or interrupted.
@@ -75,7 +74,6 @@ func TestModel(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := &model{random: rand.New(rand.NewPCG(seed, 1)), seen: seen}
-				m.released = map[string]*releasedReader{}
 				if seed%3 == 1 {
 					m.check = "secret"
 				}
@@ -106,8 +104,7 @@ func TestModel(t *testing.T) {
 	}
 	outcomes := []string{"repeat", "full", "disk", "quota", "replaced", "late", "lost", "gap", "kill"}
 	outcomes = append(outcomes, "export", "fault", "erased", "erased a user", "not erasable", "not the author")
-	outcomes = append(outcomes, "last", "older", "outline", "released skips", "released gap", "scrubbed")
-	outcomes = append(outcomes, "released repeats")
+	outcomes = append(outcomes, "last", "older", "outline", "scrubbed")
 	for _, stage := range append(slices.Clone(Stages), StagePacking, StagePacked) {
 		outcomes = append(outcomes, "kill at "+string(stage))
 	}
@@ -146,9 +143,7 @@ func (m *model) text(size int) string {
 
 func (m *model) step() {
 	room := modelRooms[m.random.IntN(2)]
-	switch n := m.random.IntN(125); {
-	case n >= 118:
-		m.readAsReleased(room)
+	switch n := m.random.IntN(118); {
 	case n >= 109:
 		m.readBackwards(room)
 	case n >= 100:
@@ -186,7 +181,6 @@ func (m *model) step() {
 }
 
 func (m *model) outdate() {
-	clear(m.released)
 	for i := range m.bookmarks {
 		m.bookmarks[i].mayBeOld = true
 	}

@@ -53,14 +53,6 @@ func (n *node) tryAgain(stream *blobtest.Stream) (*node, error) {
 	return tryStart(n.t, n.disk.Crash(), n.retention, offloadTo(stream, eager))
 }
 
-func (n *node) format() (format byte) {
-	check(n.t, n.disk.Crash().Replay(n.t.Context(), func(_ uint64, record []byte) error {
-		format = max(format, journal.FormatOf(record))
-		return nil
-	}))
-	return format
-}
-
 func silence(ctx context.Context, _ string) error {
 	<-ctx.Done()
 	return ctx.Err()
@@ -69,9 +61,7 @@ func silence(ctx context.Context, _ string) error {
 func TestLogsLeaveOnceTheyTakeEnoughRoom(t *testing.T) {
 	offloading(t, Policy{Idle: DefaultPolicy.Idle, Threshold: 64 << 10}, forever, func(t *testing.T, n *node) {
 		check(t, n.append("old", 1, 1, "x"))
-		if n.after(time.Hour, 0); n.format() != 2 {
-			t.Errorf("a small journal has format %d", n.format())
-		}
+		n.after(time.Hour, 0)
 		check(t, n.append("large", 1, 1, strings.Repeat("x", 64<<10)))
 		n.after(2*time.Second, 1)
 		n.after(11*time.Second, 2)
@@ -281,26 +271,17 @@ func TestLogsStayWhileTheyCannotLeave(t *testing.T) {
 	}
 	for name, fault := range map[string]blobtest.Fault{
 		"no stream": refuse("create"), "full": refuse("put"), "no answer": refuse("stored"), "silent": silence,
-		"an old node": nil,
 	} {
 		t.Run(name, func(t *testing.T) {
 			offloading(t, eager, forever, func(t *testing.T, n *node) {
-				var upgraded atomic.Bool
-				n.mu.Lock()
-				n.offloader.Allowed = func(context.Context) error {
-					return map[bool]error{true: errors.New("old")}[fault == nil && !upgraded.Load()]
-				}
-				n.mu.Unlock()
 				n.stream.SetFault(fault)
 				check(t, n.append("r", 1, 1, "a"))
 				n.after(10*time.Minute, 0)
 				check(t, n.append("r", 1, 2, "b"))
-				raised := name == "full" || name == "no answer"
-				if n.Counters().Failures == 0 || n.format() > 2 != raised {
-					t.Errorf("format %d after %+v", n.format(), n.Counters())
+				if n.Counters().Failures == 0 {
+					t.Errorf("got %+v", n.Counters())
 				}
 				n.stream.SetFault(nil)
-				upgraded.Store(true)
 				n.after(2*time.Minute, 1)
 				n.holds("r", "a", "b")
 				n.checkEmpty("r")

@@ -27,7 +27,9 @@ func TestATrimmedEntryLeavesTheCache(t *testing.T) {
 				n := start(t, nil, always(destinations.RoomLog{MaxBytes: 4000, Trim: true})).run()
 				n.SetFollowers(stalledFollower{})
 				check(t, n.append("chat", 1, 1, "a"))
-				first, _ := n.readReleased(roomwire.LogPosition{})
+				a, _, err := n.Read(&roomwire.LogRequest{Do: roomwire.LogRead, Room: "chat"}, unlimited)
+				check(t, err)
+				first := roomwire.LogPosition{Run: a.Run, Index: a.End}
 				check(t, n.appendAs("bob", "chat", 2, 1, "b"))
 				for i := range uint64(8) {
 					check(t, n.append("chat", 1, 2+i, strings.Repeat("x", 900)))

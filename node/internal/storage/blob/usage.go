@@ -26,7 +26,7 @@ type totals struct {
 	measured     bool
 	overhead     int64 // of each part in a file
 	// inherited is waste that already exceeded the quota at the first measurement, as in a folder of 0.4.0. Counting it
-	// would refuse all writes until the last of it is freed. compat(0.4.0)
+	// would refuse all writes until the last of it is freed. stored(0.4.0)
 	inherited int64
 
 	written int64  // bytes since Open

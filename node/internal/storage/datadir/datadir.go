@@ -31,7 +31,7 @@ type Manifest struct {
 	Format int    `json:"format"`
 	Domain string `json:"domain"`
 	Member string `json:"member,omitempty"` // its name in a cluster; empty for a single node
-	// Checksum covers the fields above. Releases before 0.5.0 write none, and ignore it.
+	// Checksum covers the fields above. It is missing in the folders of earlier releases. stored(0.4.0)
 	Checksum string `json:"checksum,omitempty"`
 }
 

@@ -20,8 +20,7 @@ const (
 )
 
 // BlobCopies implements blob.Files for a member of an embedded cluster. The copies differ, because NATS writes their
-// files again at different times, and a replaced member has none of the earlier waste. Members of 0.4.0 do not
-// answer, and are left out. compat(0.4.0)
+// files again at different times, and a replaced member has none of the earlier waste.
 type BlobCopies struct {
 	*BlobFiles
 	Conn    *nats.Conn

@@ -24,7 +24,6 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // A chunk is one message of the stream.
 type chunk struct {
-	format   byte // the highest format that any record so far has needed
 	kind     byte
 	owner    uint64 // random for each takeover
 	sequence uint64
@@ -33,7 +32,7 @@ type chunk struct {
 }
 
 func (c chunk) encode() []byte {
-	b := append(make([]byte, 0, headerSize+len(c.payload)), 0, 0, 0, 0, c.format, c.kind)
+	b := append(make([]byte, 0, headerSize+len(c.payload)), 0, 0, 0, 0, formatVersion, c.kind)
 	for _, n := range [...]uint64{c.owner, c.sequence, c.keep} {
 		b = binary.BigEndian.AppendUint64(b, n)
 	}
@@ -61,5 +60,5 @@ func decodeChunk(sequence uint64, b []byte) (chunk, error) {
 	case len(b) < headerSize || b[5] > final || number(b[14:]) != sequence:
 		return chunk{}, fmt.Errorf("%w: record %d is malformed or out of place", ErrDamaged, sequence)
 	}
-	return chunk{b[4], b[5], number(b[6:]), sequence, number(b[22:]), b[headerSize:]}, nil
+	return chunk{b[5], number(b[6:]), sequence, number(b[22:]), b[headerSize:]}, nil
 }

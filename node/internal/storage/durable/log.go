@@ -37,8 +37,6 @@ type fencedLog struct {
 
 	owner      uint64
 	last, keep uint64 // of the last stored chunk
-	format     byte   // rises only when a record needs it, so that earlier releases can use the stream until then
-	onFormat   func(int)
 	tail       tail
 }
 
@@ -49,7 +47,7 @@ var ErrUnfinishedImport = errors.New("an import has not finished; run hyroute im
 func newLog(ctx context.Context, js jetstream.JetStream, o Options) (*fencedLog, error) {
 	l := &fencedLog{
 		stream: newStream(js, o.Stream, o), space: newSpace(js, o), logger: o.Logger,
-		replicated: o.Replicas > 1, owner: rand.Uint64(), format: 1, onFormat: o.OnFormat,
+		replicated: o.Replicas > 1, owner: rand.Uint64(),
 	}
 	var err error
 	if o.Dir != "" {
@@ -143,7 +141,6 @@ func (l *fencedLog) findEnd(ctx context.Context) error {
 	if err == nil {
 		l.last = last
 		l.keep = c.keep
-		l.setFormat(max(c.format, 1))
 	}
 	return err
 }
@@ -173,7 +170,7 @@ func (l *fencedLog) read(ctx context.Context, sequence, end uint64) (chunk, erro
 // write appends one chunk. After a timeout it repeats the same write, which cannot be stored twice.
 func (l *fencedLog) write(ctx context.Context, kind byte, keep uint64, payload []byte) error {
 	next := l.last + 1
-	c := chunk{l.format, kind, l.owner, next, keep, payload}
+	c := chunk{kind, l.owner, next, keep, payload}
 	data := c.encode()
 	err := l.retry(ctx, func(ctx context.Context) error {
 		if err := l.space.claim(len(data)); err != nil {
@@ -213,22 +210,12 @@ func (l *fencedLog) verify(ctx context.Context, sequence uint64) error {
 // Append implements journal.Log.
 func (l *fencedLog) Append(ctx context.Context, record []byte, keep uint64) (uint64, error) {
 	position := l.last + 1
-	l.raiseFormat(record)
 	for size := l.stream.maxPayload(); len(record) > size; record = record[size:] {
 		if err := l.write(ctx, partial, l.keep, record[:size]); err != nil {
 			return 0, err
 		}
 	}
 	return position, l.write(ctx, final, cmp.Or(keep, position), record)
-}
-
-func (l *fencedLog) raiseFormat(record []byte) {
-	if l.format == formatVersion {
-		return
-	}
-	if needed := journal.FormatOf(record); needed > l.format {
-		l.setFormat(needed)
-	}
 }
 
 // Replay implements journal.Log.

@@ -38,8 +38,6 @@ type Options struct {
 	Replicas                int    // of a new stream
 	Dir                     string // the data folder of an embedded NATS server; empty for an external one
 	Logger                  *slog.Logger
-	// OnFormat, if set, gets the journal's format at the takeover, and again before any record that raises it.
-	OnFormat func(format int)
 	// BeforeRead, if set, is called before NATS is asked to read or delete those messages of a stream.
 	BeforeRead func(stream string, first, last uint64)
 	// ReadError, if set, returns why NATS could not read a file since that time. It calls such messages missing.

@@ -45,17 +45,6 @@ func Export(ctx context.Context, js jetstream.JetStream, o Options, visit func(r
 	return l.replayUnchanged(ctx, func(_ uint64, record []byte) error { return visit(record) })
 }
 
-// StoredFormat returns the format of the records that Export would return.
-func StoredFormat(ctx context.Context, js jetstream.JetStream, o Options) (int, error) {
-	l, err := newLog(ctx, js, o)
-	if err != nil {
-		return 0, err
-	}
-	defer l.watermark.close()
-	err = l.inspect(ctx, o.Replicas)
-	return int(l.format), err
-}
-
 // inspect finds the end of the stream without taking it over.
 func (l *fencedLog) inspect(ctx context.Context, replicas int) error {
 	err := l.retry(ctx, func(ctx context.Context) error { return l.stream.open(ctx, replicas, l.last) })
@@ -165,7 +154,6 @@ func (im *Importer) discard(ctx context.Context) error {
 
 // Add appends a record.
 func (im *Importer) Add(ctx context.Context, record []byte) error {
-	im.log.raiseFormat(record)
 	im.pending = append(im.pending, record...)
 	if len(im.pending) < importBatch {
 		return nil

@@ -143,7 +143,7 @@ func (a *audience) subscribe(options host.ConsumeOptions) {
 	s.got, s.failed, s.last = map[int]bool{}, map[int]bool{}, map[string]int{}
 	o := host.Options{TokenFunc: tokens(fmt.Sprint("user", len(a.all)), a.tokenLife)}
 	if options.Priority > 0 {
-		o.Policy = allowAll // as a released client, it takes no feed
+		o.Policy = allowAll // so it takes no feed
 	}
 	setRoundTrip(s.router, time.Duration(a.random.IntN(60))*time.Millisecond)
 	s.runtime = a.node.ConnectThrough(s.router, o)

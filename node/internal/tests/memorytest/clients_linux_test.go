@@ -106,7 +106,7 @@ func loginNative(ctx context.Context, conn net.Conn, name string) (func() error,
 		return ask("create", "domain://registry.localhost", fields{"value": entry})
 	}
 	proof := testclient.Must(key.ProveOpen(greeting.Body.Nonce, address.MustParse(url), "localhost"))
-	open := fields{"key": proof.Key, "signature": proof.Signature, "nonce": proof.Nonce}
+	open := fields{"key": proof.Key, "signature": proof.Signature, "nonce": proof.Nonce, "protocol": 2}
 	return register, ask("open", "mn:/session", open)
 }
 

@@ -37,7 +37,7 @@ type story struct {
 // A profile describes a client.
 type profile struct {
 	up, down testbed.Shape
-	policy   bool // it has a policy, so it takes feeds only in the session, as releases up to 0.4.0 do
+	policy   bool // it has a policy, so it takes feeds only in the session
 	copies   bool // it sends a copy to each member itself, on the relay, as a page without direct connections does
 }
 

@@ -1,4 +1,3 @@
-import { encodeStateVector } from "yjs";
 import type { Room } from "../../index.ts";
 import { type Channel, Kind, type Packet } from "./channel.ts";
 import { emptyUpdate } from "./log-entries.ts";
@@ -103,11 +102,9 @@ export class Comparisons {
     return declined;
   }
 
-  /** A member that does not use notes reads the request as a plain pull, so it needs the real state vector. */
-  request({ member, usesNotes }: Peer, note: Note): void {
-    const vector = usesNotes ? emptyVector : encodeStateVector(this.#replica.doc);
+  request({ member }: Peer, note: Note): void {
     const confirms = note.want === "updates";
-    this.#channel.send(Kind.pull, vector, member, { ...note, confirms, stores: confirms && this.#hooks.stores });
+    this.#channel.send(Kind.pull, emptyVector, member, { ...note, confirms, stores: confirms && this.#hooks.stores });
   }
 
   /** Sends the digest to one member, or to all. Those whose own digest differs ask for updates. */

@@ -1,4 +1,4 @@
-// What providers since 0.5.0 add to a packet (docs/internals/yjs-protocol.md, "Messages").
+// What providers add to a packet (docs/internals/yjs-protocol.md, "Messages").
 import { concat, fromUtf8, utf8 } from "../../base/bytes.ts";
 
 /** A Yjs client, its clock, and a hash of its deleted ranges. */

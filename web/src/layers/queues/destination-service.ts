@@ -298,7 +298,7 @@ export class DestinationService implements Layer {
       message.posted = true;
       return concat([line({ ...head, id }), body]);
     };
-    return this.#requests.repeat(at, head, { due, signal, encode, pause: () => sleep(this.#port, retryDelay) });
+    return this.#requests.repeat(at, { due, signal, encode, pause: () => sleep(this.#port, retryDelay) });
   }
 
   async #post(at: string, head: Head, body: Uint8Array, message: Outgoing): Promise<void> {
@@ -314,7 +314,7 @@ export class DestinationService implements Layer {
     const pause = (): Promise<void> => this.#sends.turn(place);
     try {
       if (this.#sends.paused) await pause();
-      await this.#requests.repeat(at, head, { due, place, signal, encode, pause });
+      await this.#requests.repeat(at, { due, place, signal, encode, pause });
     } finally {
       this.#sends.remove(place);
     }

@@ -12,7 +12,7 @@ export interface ExtendedFields {
   delay?: number | undefined;
 }
 
-/** Validates the extended options. Using any selects `send2`, which an older node refuses rather than ignores. */
+/** Validates the extended options. Using any selects `send2`, because `send` ignores them. */
 export function extendedFields(
   options: Pick<Properties, "priority" | "delay" | "messageId" | "type" | "timestamp">,
   typed: [string, PropertyValue | undefined][],

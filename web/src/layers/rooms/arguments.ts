@@ -2,7 +2,7 @@
 import { utf8 } from "../../base/bytes.ts";
 import { HyrouteError } from "../../base/errors.ts";
 import { badOption, duration } from "../../base/options.ts";
-import { warnIfUnknown, warnIgnored } from "../../base/unknown-names.ts";
+import { warnIfUnknown } from "../../base/unknown-names.ts";
 import { encodeValue, formBytes, formCbor } from "../../base/value.ts";
 import type { Delivery } from "./log.ts";
 import type { JoinOptions, RoomSendOptions } from "./types.ts";
@@ -38,9 +38,7 @@ export function secretOf({ secret }: JoinOptions): string | undefined {
 
 export function timeoutOf({ timeout }: JoinOptions): number | undefined {
   if (timeout === undefined || timeout >= minTimeout) return duration("timeout", timeout);
-  // compat(0.6.0): any timeout was ignored with a warning.
-  warnIgnored("timeout", ` ${timeout}; it must be at least ${minTimeout} milliseconds`);
-  return undefined;
+  throw badOption("timeout", `at least ${minTimeout} milliseconds`, timeout);
 }
 
 export function deliveryOf(to: number, options: RoomSendOptions): Delivery {

@@ -21,7 +21,7 @@ export class Continuity {
 
   /** The fields of a join. */
   get claim(): object {
-    return { marks: true, mark: this.#mark, has: this.#has, flushed: this.#flushed };
+    return { mark: this.#mark, has: this.#has, flushed: this.#flushed };
   }
 
   save(): SavedContinuity {

@@ -21,7 +21,7 @@ export function labelOf(room: string): string {
 export function roomError(room: string, cause: HyrouteError, service = "rooms"): HyrouteError {
   const refusal: { reason?: string; text?: string } | undefined =
     cause.code === "no-listener"
-      ? { reason: "unsupported", text: `the node is too old for ${service}; upgrade it` }
+      ? { reason: "unsupported", text: `the node's service for ${service} is not running` }
       : (cause.cause as Incoming | undefined)?.value;
   const text = `${labelOf(room)}: ${refusal?.text ?? cause.message}`;
   const maybe = cause.code === "refused" && cause.maybe; // the policy has blocked only the response

@@ -1,7 +1,7 @@
 import type { Batch } from "./wire.ts";
 
 export type SavedTerm = [
-  offered: boolean,
+  unused: boolean, // stored(0.9.0)
   number: number,
   serial: number,
   first: number,
@@ -11,8 +11,6 @@ export type SavedTerm = [
 
 /** The host that the node has last named. It sends with an odd `view` (docs/internals/room-protocol.md#the-host). */
 export class HostTerm {
-  /** False at a node up to 0.7.0. */
-  offered = false;
   /** The host's member number, or 0. */
   number = 0;
   /** Counts the changes of that. */
@@ -29,15 +27,14 @@ export class HostTerm {
   }
 
   save(): SavedTerm {
-    return [this.offered, this.number, this.serial, this.#first, this.#latest, this.#answered];
+    return [true, this.number, this.serial, this.#first, this.#latest, this.#answered];
   }
 
   restore(saved: SavedTerm): void {
-    [this.offered, this.number, this.serial, this.#first, this.#latest, this.#answered] = saved;
+    [, this.number, this.serial, this.#first, this.#latest, this.#answered] = saved;
   }
 
-  welcome(offered: boolean): void {
-    this.offered = offered;
+  welcome(): void {
     this.#answered = 0;
   }
 
@@ -61,6 +58,6 @@ export class HostTerm {
 
   /** Whether a batch may have overtaken the news that its sender is the host. */
   isEarly(sender: number, { view }: Batch, ownView: number): boolean {
-    return this.offered && sender !== this.number && view % 2 === 1 && view > ownView;
+    return sender !== this.number && view % 2 === 1 && view > ownView;
   }
 }

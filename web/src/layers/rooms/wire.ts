@@ -9,8 +9,6 @@ export const maxBacklog = 32 << 20;
 /** The size of the largest room in which members send to each other themselves. */
 export const maxDirectLimit = 64;
 
-/** What a member states in its join. Members without it know neither terms nor removal. */
-export const version = 1;
 
 /** The code of the control packets in which members send packets one way. */
 export const packetCode = 102;
@@ -93,9 +91,6 @@ export interface WelcomeEvent extends Terms {
   number: number;
   user?: string;
   wait?: number;
-  secrets?: boolean;
-  /** The node appoints hosts, and sends `complete` only after the wait. */
-  hosts?: boolean;
   /** The number of the feed on the socket, if the node offers one. */
   feed?: number;
   /** The key of that feed, in hex. */

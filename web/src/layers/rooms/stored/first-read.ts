@@ -19,7 +19,7 @@ export class FirstRead {
     const { roster, secret } = membership;
     const service = new LogService(port, roster.self.id, name, secret?.check, () => undefined);
     this.#membership = membership;
-    this.request = reads && readRequest((reads.after && Cursor.parse(reads.after)) || new Cursor(), false, false);
+    this.request = reads && readRequest((reads.after && Cursor.parse(reads.after)) || new Cursor(), false);
     const posted = service.post(this.request ?? { do: "info" }, new Uint8Array(), { signal: this.#withdrawal.signal });
     // After a failure the log is opened as usual, which finds the cause again if it lasts.
     this.#reply = posted.catch(() => undefined);

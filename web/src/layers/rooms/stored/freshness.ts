@@ -4,7 +4,7 @@ import type { Bytes } from "../../../base/bytes.ts";
 import type { Cursor } from "./cursor.ts";
 import type { Envelopes } from "./wire.ts";
 
-/** Writers from this ID on vouch for every hole in their numbers. Those of 0.3.0 have lower ones. compat(0.3.0) */
+/** Writers from this ID on vouch for every hole in their numbers. Those of 0.3.0 have lower ones. stored(0.3.0) */
 export const firstChainedWriter = 2 ** 49;
 // A writer's key is its ID modulo this, so that no key is an ID.
 const keys = 2 ** 48;
@@ -36,7 +36,7 @@ export class Freshness {
     if (!envelopes.sealed) return;
     const { ahead, index } = cursor;
     const label = ahead.get(0);
-    // A reader of 0.3.0 passes marks on without updating them. compat(0.3.0)
+    // A reader of 0.3.0 passes marks on without updating them. stored(0.3.0)
     const valid = label !== undefined && Math.floor(label / 2) === index;
     this.#complete = index === 0 || (valid && label % 2 === 1);
     for (const [writer, last] of [...ahead]) {
