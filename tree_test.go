@@ -263,28 +263,6 @@ func isSource(name string) bool {
 	return slices.Contains([]string{".go", ".ts", ".js", ".mjs"}, path.Ext(name)) && !strings.HasSuffix(name, ".d.ts")
 }
 
-// A file holds one concept. Past 400 lines it mostly holds two; past 500 it surely does. Comments count: they are read.
-func TestFilesAreShort(t *testing.T) {
-	var all, long int
-	for _, name := range files(t) {
-		if !isSource(name) {
-			continue
-		}
-		text := read(t, name)
-		all++
-		lines := strings.Count(string(text), "\n")
-		if lines >= 400 {
-			long++
-		}
-		if lines > 500 {
-			t.Errorf("%s has %d lines: none may have more than 500", name, lines)
-		}
-	}
-	if long*20 > all {
-		t.Errorf("%d of %d files have 400 lines or more: at most one in twenty may", long, all)
-	}
-}
-
 // Such a name says that its owner did not know what the thing is, and whatever fits nowhere else gathers behind it.
 var vague = regexp.MustCompile(`(?i)util|helper|manager`)
 

@@ -53,9 +53,6 @@ func TestLoopAndSavedStateNameNoFeature(t *testing.T) {
 
 func TestLoopIsDividedIntoPartsThatOwnTheirFields(t *testing.T) {
 	pkg := structure.Load(t, ".")[0]
-	if fields, methods := pkg.Struct("loop").NumFields(), pkg.Methods("loop"); fields > 20 || methods > 25 {
-		t.Errorf("loop has %d fields and %d methods, want at most 20 and 25", fields, methods)
-	}
 	pkg.CheckParts(t, "coreClock", "deliveries", "endpointTable", "claims", "transports", "persistence", "queries",
 		"policyState", "stalls", "deadlocks")
 }

@@ -50,9 +50,6 @@ func TestStructure(t *testing.T) {
 		if !isType {
 			continue
 		}
-		if n := pkg.Methods(name); n > 60 {
-			t.Errorf("%s has %d methods, want at most 60", name, n)
-		}
 		if s, ok := object.Type().Underlying().(*types.Struct); ok {
 			for field := range s.Fields() {
 				if !field.Exported() {

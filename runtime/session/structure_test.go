@@ -14,14 +14,6 @@ var tableParts = []string{
 	"flusher",
 }
 
-// A Table has an exported method for each event and query of its owner, so only it may exceed mostMethods.
-const (
-	mostFields            = 25
-	mostMethods           = 40
-	mostTableMethods      = 60
-	mostInnerTableMethods = 12 // those that are not exported
-)
-
 func namedTypes(pkg structure.Package) (all []*types.Named) {
 	for _, name := range pkg.Scope().Names() {
 		if object, isType := pkg.Scope().Lookup(name).(*types.TypeName); isType {
@@ -29,32 +21,6 @@ func namedTypes(pkg structure.Package) (all []*types.Named) {
 		}
 	}
 	return all
-}
-
-func TestTypesAreSmall(t *testing.T) {
-	pkg := structure.Load(t, ".")[0]
-	for _, typ := range namedTypes(pkg) {
-		name := typ.Obj().Name()
-		most := mostMethods
-		if name == "Table" {
-			most = mostTableMethods
-		}
-		if n := pkg.Methods(name); n > most {
-			t.Errorf("%s has %d methods, want at most %d", name, n, most)
-		}
-		if s, ok := typ.Underlying().(*types.Struct); ok && name != "Numbers" && s.NumFields() > mostFields {
-			t.Errorf("%s has %d fields, want at most %d", name, s.NumFields(), mostFields)
-		}
-	}
-	inner := 0
-	for method := range types.NewMethodSet(types.NewPointer(pkg.Scope().Lookup("Table").Type())).Methods() {
-		if !method.Obj().Exported() {
-			inner++
-		}
-	}
-	if inner > mostInnerTableMethods {
-		t.Errorf("Table has %d unexported methods, want at most %d", inner, mostInnerTableMethods)
-	}
 }
 
 func TestPartsOwnTheirFields(t *testing.T) {

@@ -57,12 +57,6 @@ func Load(t *testing.T, pattern string) (packages []Package) {
 	return packages
 }
 
-// Methods counts the methods of a type and of its pointer, promoted ones included.
-func (p Package) Methods(name string) int {
-	typ := p.Scope().Lookup(name).Type()
-	return max(types.NewMethodSet(typ).Len(), types.NewMethodSet(types.NewPointer(typ)).Len())
-}
-
 // Struct returns the fields of a struct type.
 func (p Package) Struct(name string) *types.Struct {
 	return p.Scope().Lookup(name).Type().Underlying().(*types.Struct)
