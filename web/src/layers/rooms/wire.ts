@@ -9,7 +9,6 @@ export const maxBacklog = 32 << 20;
 /** The size of the largest room in which members send to each other themselves. */
 export const maxDirectLimit = 64;
 
-
 /** The code of the control packets in which members send packets one way. */
 export const packetCode = 102;
 
