@@ -37,9 +37,8 @@ func flagsOf(t *testing.T, build testbed.Build, command string) (facts []string)
 	return facts
 }
 
-func TestFlags(t *testing.T) { eachRelease(t, first, testFlags) }
-
-func testFlags(t *testing.T, release, current testbed.Build) {
+func TestFlags(t *testing.T) {
+	release, current := startWithRelease(t)
 	commands := []string{""}
 	for i := 0; i < len(commands); i++ {
 		help := run(t, release.Root, release.Path("bin/hyroute"), strings.Fields(commands[i]+" --help")...)
@@ -67,9 +66,8 @@ func expectKept(t *testing.T, what string, released, current []string) {
 }
 
 // TestOutput runs the same commands with both builds. Fields and lines may be added, but not changed or removed.
-func TestOutput(t *testing.T) { eachRelease(t, first, shortRunWith(testOutput, first)) }
-
-func testOutput(t *testing.T, release, current testbed.Build) {
+func TestOutput(t *testing.T) {
+	release, current := startWithRelease(t)
 	key := filepath.Join(t.TempDir(), "key.pem") // the release creates it; the same runtime URL shows that it loads
 	released, now := transcript(t, release, key), transcript(t, current, key)
 	for command := range released {
@@ -78,7 +76,7 @@ func testOutput(t *testing.T, release, current testbed.Build) {
 }
 
 func transcript(t *testing.T, build testbed.Build, key string) map[string][]string {
-	serve := startNode(t, build)
+	serve := build.StartNode(t, "--stomp", testbed.AnyPort, "--mqtt", testbed.AnyPort)
 	node, facts := serve.URL(), map[string][]string{}
 	start := func(args ...string) (nextLine func() string) {
 		command := build.Hyroute(args...)

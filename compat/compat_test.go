@@ -1,5 +1,5 @@
-// Package compat checks that programs written for each release, and the data it stored, work with this checkout.
-// Run it with `make compat`; without the -release flag every test is skipped.
+// Package compat checks that this checkout opens what every release has stored, and that it works with the programs,
+// clients and nodes of the latest release. Run it with `make compat`.
 package compat
 
 import (
@@ -8,7 +8,6 @@ import (
 	"flag"
 	"os"
 	"os/exec"
-	"slices"
 	"strings"
 	"testing"
 
@@ -17,69 +16,39 @@ import (
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
-var releases []testbed.Build
+var releaseRoot = flag.String("release", "", "the folder in which compat/release has built the latest release")
 
-func init() {
-	flag.Func("release", "VERSION=DIRECTORY of a release that compat/release has built", func(value string) error {
-		version, dir, _ := strings.Cut(value, "=")
-		releases = append(releases, testbed.Build{Name: version, Root: dir})
-		return nil
-	})
+// versions lists all releases, the oldest first.
+func versions(t *testing.T) (names []string) {
+	for line := range strings.Lines(read(t, "releases")) {
+		names = append(names, strings.Fields(line)[0])
+	}
+	return names
 }
-
-// The releases that introduced something.
-const (
-	first  = "0.1.0"
-	second = "0.2.0"
-	third  = "0.3.0"
-	fourth = "0.4.0"
-	fifth  = "0.5.0"
-	eighth = "0.8.0"
-)
 
 func start(t *testing.T) {
 	t.Helper()
-	startAlone(t)
+	tier.Integration(t)
 	t.Parallel()
 }
 
-func startAlone(t *testing.T) {
+// builds returns the latest release and this checkout.
+func builds(t *testing.T) (release, current testbed.Build) {
 	t.Helper()
 	tier.Integration(t)
-	if len(releases) == 0 {
+	if *releaseRoot == "" {
 		t.Skip("run with `make compat`")
 	}
+	all := versions(t)
+	return testbed.Build{Name: all[len(all)-1], Root: *releaseRoot}, testbed.Current()
 }
 
-// releaseTest checks this checkout against one release.
-type releaseTest func(t *testing.T, release, current testbed.Build)
-
-// eachRelease runs a test for the release named since, and for every later one.
-func eachRelease(t *testing.T, since string, test releaseTest) {
-	start(t)
-	first := slices.IndexFunc(releases, func(b testbed.Build) bool { return b.Name == since })
-	for _, release := range releases[first:] {
-		t.Run(release.Name, func(t *testing.T) {
-			t.Parallel()
-			test(t, release, testbed.Current())
-		})
-	}
-}
-
-// sampleReleases is eachRelease for a slow test. The integration tier takes only the latest release.
-func sampleReleases(t *testing.T, since string, test releaseTest) {
-	eachRelease(t, since, shortRunWith(test))
-}
-
-// shortRunWith limits a test in the integration tier to the latest release and the named ones.
-func shortRunWith(test releaseTest, names ...string) releaseTest {
-	return func(t *testing.T, release, current testbed.Build) {
-		latest := releases[len(releases)-1]
-		if release.Name != latest.Name && !slices.Contains(names, release.Name) {
-			tier.Long(t)
-		}
-		test(t, release, current)
-	}
+// startWithRelease is builds for a test that may run beside others.
+func startWithRelease(t *testing.T) (release, current testbed.Build) {
+	t.Helper()
+	release, current = builds(t)
+	t.Parallel()
+	return release, current
 }
 
 // run runs a program that must succeed, and returns its standard output.

@@ -3,21 +3,15 @@ package compat
 import (
 	"testing"
 
-	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
-// TestOutage takes a subscriber of each release offline.
+// TestOutage takes a released and a current subscriber offline.
 func TestOutage(t *testing.T) {
-	start(t)
+	release, current := startWithRelease(t)
 	seconds := "8"
 	if tier.IsLong() {
 		seconds = "120"
 	}
-	current := testbed.Current()
-	args := []string{"compat/outage.mjs", current.StartNode(t).URL(), seconds}
-	for _, release := range releases {
-		args = append(args, release.Root)
-	}
-	run(t, current.Root, "node", append(args, current.Root)...)
+	run(t, current.Root, "node", "compat/outage.mjs", current.StartNode(t).URL(), seconds, release.Root, current.Root)
 }

@@ -19,9 +19,8 @@ type roamer struct {
 
 // TestRollingTopics upgrades three nodes, the queue owner last. At each stage, released and current subscribers begin
 // at every node, and move to the next amid messages. While the owner stays, each gets all of them once and in order.
-func TestRollingTopics(t *testing.T) { sampleReleases(t, eighth, testRollingTopics) }
-
-func testRollingTopics(t *testing.T, old, current testbed.Build) {
+func TestRollingTopics(t *testing.T) {
+	old, current := startWithRelease(t)
 	cluster := old.StartCluster(t, 3, "--cluster-timeout", "10s")
 	drivers := []*testbed.Driver{current.StartGo(t), current.StartJS(t), old.StartGo(t), old.StartJS(t)}
 	owner := cluster.Owner()

@@ -1,4 +1,4 @@
-// Rooms with members of a release and of this checkout. Usage: node compat/room-rights.mjs RELEASE_DIR VERSION
+// Rooms with members of a release and of this checkout. Usage: node compat/room-rights.mjs RELEASE_DIR
 import assert from "node:assert/strict";
 import { createHmac, randomUUID } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { freePort, startNode } from "../web/test/real/message-node.mjs";
 
-const [release, version] = process.argv.slice(2);
+const [release] = process.argv.slice(2);
 const secret = randomUUID();
 const folder = mkdtempSync(join(tmpdir(), "hyroute-compat-rooms-"));
 writeFileSync(join(folder, "node.yaml"), `auth: {jwt: {secret: "${secret}"}}`);
@@ -44,9 +44,7 @@ const old = await load(release);
 const current = await load(fileURLToPath(new URL("..", import.meta.url)));
 
 // A released member sends to a read-only one, and refuses its packets.
-const observing = (await old.login("olga", observer)).join("mixed");
-if (version === "0.2.0") await assert.rejects(observing, { reason: "forbidden", message: /0\.3\.0/ });
-else await (await observing).leave();
+await (await (await old.login("olga", observer)).join("mixed")).leave();
 const released = await (await old.login("otto", writer)).join("mixed", { directLimit: 16 });
 const reader = await current.login("rita", observer);
 const id = `${reader.url}/rooms/raw`;
@@ -78,7 +76,7 @@ await assert.rejects(endpoint.request(released.self.id, packet), (error) => erro
 const moderator = await (await current.login("mona", { ...writer, manage: true })).join("mixed");
 const closed = next(released, "close");
 await moderator.remove(released.self.id);
-assert.equal((await closed).error.reason, version === "0.2.0" ? "forbidden" : "removed");
+assert.equal((await closed).error.reason, "removed");
 
 // A released Yjs provider syncs behind a read-only one, and serves it.
 const first = await current.provide("rita", observer);
@@ -88,7 +86,7 @@ editor.text.insert(0, "text");
 await updated;
 assert.deepEqual([first.text.toString(), (await current.provide("lars", observer)).text.toString()], ["text", "text"]);
 
-// A released provider confirms changes without knowing of that, and sees a document's new provider at once.
+// A released provider confirms changes, and sees a document's new provider at once.
 const sees = async ({ awareness }, { doc }, cursor) => {
   while (awareness.getStates().get(doc.clientID)?.cursor !== cursor) await next(awareness, "change");
 };
@@ -102,14 +100,6 @@ const successor = await current.provide("anna", writer, author.doc);
 successor.awareness.setLocalState({ cursor: "new" });
 editor.awareness.setLocalState({ cursor: "released" });
 await Promise.all([sees(editor, successor, "new"), sees(successor, editor, "released")]);
-
-// Before 0.4.0 it needs the renewals of an unchanged state, and drops that after 30 s without them.
-if (version < "0.4.0") {
-  successor.awareness.setLocalState(successor.awareness.getLocalState());
-  const clockAt = ({ awareness }) => awareness.meta.get(successor.doc.clientID).clock;
-  const renewed = clockAt(successor);
-  while (clockAt(editor) < renewed) await next(editor.awareness, "update");
-}
 
 // A released provider gets a stored document from a current one, which stores the released one's edits.
 const storing = () => current.provide("sara", writer, undefined, { name: "stored", store: true });

@@ -1,5 +1,5 @@
 // A released and a current JavaScript client, logged in with tokens, share a room and exchange streams.
-// Usage: node rooms.mjs RELEASE_DIST VERSION NODE_URL ALICE_TOKEN BOB_TOKEN
+// Usage: node rooms.mjs RELEASE_DIST NODE_URL ALICE_TOKEN BOB_TOKEN
 import assert from "node:assert/strict";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,7 +8,7 @@ import { pathToFileURL } from "node:url";
 import { until } from "../internal/testbed/until.mjs";
 import { saveFile } from "../web/dist/node.js";
 
-const [release, version, url, ...tokens] = process.argv.slice(2);
+const [release, url, ...tokens] = process.argv.slice(2);
 const packages = [pathToFileURL(`${release}/hyroute.js`), "../web/dist/hyroute.js"];
 const names = ["alice", "bob"];
 const clients = await Promise.all(
@@ -63,8 +63,7 @@ await test("saveFile takes a released sender's file after a cut", { timeout: 60_
     outcomes.push(saveFile(stream, `${folder}/a`, options.shift()).catch(({ code }) => code)),
   );
   await assert.rejects(released.sendStream(me.address, content), { reason: "cancelled" });
-  const partialFiles = version < "0.4.0" ? 0 : 1; // earlier senders cannot resume
-  assert.deepEqual([await outcomes[0], readdirSync(folder).length], ["aborted", partialFiles]);
+  assert.deepEqual([await outcomes[0], readdirSync(folder).length], ["aborted", 1]);
   await released.sendStream(me.address, content);
   assert.ok(readFileSync(`${folder}/a`).equals(content));
   assert.deepEqual(readdirSync(folder), ["a"]);
@@ -76,33 +75,14 @@ await test("a room with a secret is closed to the others", { timeout: 60_000 }, 
   const [a, b] = [await me.join("private", options), await me.join("private", options)];
   for (const secret of [undefined, "another secret of this test"])
     await assert.rejects(me.join("private", { secret }), { code: "refused", reason: "wrong-secret" });
-  // Only a current node refuses it.
-  const stranger = await released.join("private").catch(({ reason }) => assert.equal(reason, "wrong-secret"));
-  await stranger?.broadcast("plain");
+  await assert.rejects(released.join("private"), { reason: "wrong-secret" });
   const received = [];
   a.on("message", ({ value }) => void received.push(value.length));
-  const largest = stranger ? 2 ** 20 - 64 : 2 ** 20;
+  const largest = 2 ** 20;
   await assert.rejects(b.broadcast(new Uint8Array(largest + 1)), { code: "too-big" });
   await Promise.all([b.broadcast(new Uint8Array(largest)), b.leave()]);
   await until(a, events, () => received.length > 0 && a.others.length === 0);
   assert.deepEqual(received, [largest]);
-});
-
-await test("a released node has no logs, and a released member sees nothing of one", { timeout: 60_000 }, async () => {
-  const [released, me] = clients;
-  const [theirs, mine] = [await released.join("stored"), await me.join("stored", { directLimit: 16 })];
-  const received = [];
-  theirs.on("message", ({ value }) => void received.push(value));
-  const log = await mine.openLog().catch(({ reason, message }) => {
-    assert.deepEqual(
-      [reason, message],
-      ["unsupported", 'room "stored": the node is too old for stored rooms; upgrade it'],
-    );
-  });
-  await log?.append("entry");
-  await mine.broadcast("message");
-  await until(theirs, events, () => received.length > 0);
-  assert.deepEqual(received, ["message"]);
 });
 
 await Promise.all(clients.map((me) => me.close()));

@@ -1,13 +1,12 @@
-// A released member gets a current one's unordered values on either node; before 0.7.0, as ordinary latest values.
-// Usage: node unordered.mjs RELEASE_DIST NODE_URL released|current VERSION
+// A released member gets a current one's unordered values on either node.
+// Usage: node unordered.mjs RELEASE_DIST NODE_URL
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { until } from "../internal/testbed/until.mjs";
 
-const [release, url, node, version] = process.argv.slice(2);
-const predatesUnordered = /^0\.[0-6]\./.test(version);
+const [release, url] = process.argv.slice(2);
 const packages = [pathToFileURL(`${release}/hyroute.js`), "../web/dist/hyroute.js"];
 const [released, current] = await Promise.all(packages.map(async (path) => (await import(path)).connect(url)));
 const options = { timeout: 60_000 };
@@ -27,12 +26,6 @@ for (const directLimit of [0, 16])
         await nextTurn();
       }
       await until(old, "message", () => got.includes(20) && got.includes(0));
-      if (!predatesUnordered) got.unshift(...got.splice(got.indexOf(0), 1)); // values may overtake the large message
+      got.unshift(...got.splice(got.indexOf(0), 1)); // values may overtake the large message
       assert.ok(got[0] === 0 && got.slice(1).every((value, i) => value > got[i]), `got ${got}`);
     });
-
-test("a timeout is kept or refused", options, async (t) => {
-  const joined = current.join(t.name, { timeout: 4000 });
-  if (node === "released" && predatesUnordered) await assert.rejects(joined, { reason: "unsupported" });
-  else assert.equal((await joined).status, "joined");
-});

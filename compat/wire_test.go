@@ -11,9 +11,8 @@ import (
 )
 
 // TestWire has every client talk to every other, in both versions and languages, through both nodes.
-func TestWire(t *testing.T) { eachRelease(t, first, shortRunWith(testWire, first)) }
-
-func testWire(t *testing.T, release, current testbed.Build) {
+func TestWire(t *testing.T) {
+	release, current := startWithRelease(t)
 	drivers := []*testbed.Driver{release.StartGo(t), release.StartJS(t), current.StartGo(t), current.StartJS(t)}
 	for _, build := range []testbed.Build{release, current} {
 		node := build.StartNode(t).URL()
@@ -99,7 +98,7 @@ func exchangeMessages(t *testing.T, sender, receiver *testbed.Runtime) {
 	}
 }
 
-// passBlockedEndpoint has messages taken and refused out of order, which the versions acknowledge differently.
+// passBlockedEndpoint has messages taken and refused out of order.
 func passBlockedEndpoint(t *testing.T, sender, receiver *testbed.Runtime) {
 	slow := receiver.Do("register", receiver.URL+"/slow").To
 	ids := []string{

@@ -21,17 +21,16 @@ const (
 	// maxTakeover is longer, because a takeover needs NATS's metadata leader, which a broken link deposes repeatedly.
 	maxTakeover = time.Minute
 	// cutTime leaves room for two elections in NATS.
-	cutTime       = 20 * time.Second
-	natsServer    = "bin/nats-server"
-	fourthRelease = "0.4.0" // the last that knows nothing of broken links
+	cutTime    = 20 * time.Second
+	natsServer = "bin/nats-server"
 )
 
 // A linkCut is one run of the links case.
 type linkCut struct {
 	config cluster.Config
-	// drops are pairs of sender and receiver. The queue owner is machine 0, unless some run an earlier release.
+	// drops are pairs of sender and receiver. The queue owner is machine 0, unless some run the latest release.
 	drops [][2]int
-	old   []int // the machines that run fourthRelease
+	old   []int // the machines that run that release
 	flaps int   // times that the link returns and fails again
 	// takeover freezes the queue owner while the links are cut, so that another node must open the journal.
 	takeover bool
@@ -86,7 +85,7 @@ func (c linkCut) run(ctx context.Context, t *trial) error {
 	defer os.RemoveAll(dir)
 	c.config.Hyroute, c.config.Dir, c.config.Log = t.settings.hyroute, dir, &t.nodeLog
 	for _, i := range c.old {
-		c.config.Releases[i], err = releasedCommand(ctx, fourthRelease)
+		c.config.Releases[i], err = releasedCommand(ctx)
 		if err != nil {
 			return err
 		}
@@ -135,11 +134,11 @@ func (c linkCut) run(ctx context.Context, t *trial) error {
 	return errors.Join(err, lost, clients.Finish(ctx), judgeCluster(t, clients.Log))
 }
 
-// releasedCommand returns the path of a release's binary. The sandbox has no network with which to build it.
-func releasedCommand(ctx context.Context, version string) (string, error) {
-	folder, err := exec.CommandContext(ctx, "compat/release", version).Output()
+// releasedCommand returns the path of the latest release's binary. The sandbox has no network with which to build it.
+func releasedCommand(ctx context.Context) (string, error) {
+	folder, err := exec.CommandContext(ctx, "compat/release").Output()
 	if err != nil {
-		return "", fmt.Errorf("run `compat/release %s` first: %w", version, err)
+		return "", fmt.Errorf("run `compat/release` first: %w", err)
 	}
 	return strings.TrimSpace(string(folder)) + "/bin/hyroute", nil
 }

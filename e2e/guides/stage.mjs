@@ -14,6 +14,9 @@ import { examples } from "../../web/test/real/doc-examples.mjs";
 /** The built tree whose product and pages are tested: this checkout, or the folder that RELEASE names. */
 export const root = resolve(process.env.RELEASE || fileURLToPath(new URL("../..", import.meta.url)));
 
+/** The tree whose pages have the programs. PAGES names an earlier release, whose programs must work with this build. */
+const pages = resolve(process.env.PAGES || root);
+
 /** Limits a wait that only guards against a hang, in milliseconds. */
 export const hangTimeout = 60_000;
 
@@ -59,7 +62,7 @@ export class Stage {
    * @returns {string}
    */
   block(page, language, text) {
-    const blocks = examples(pathToFileURL(join(root, page)), language, this.#programPort);
+    const blocks = examples(pathToFileURL(join(pages, page)), language, this.#programPort);
     const found = blocks.find((block) => block.includes(text));
     assert.ok(found, `${page} has no block of ${language} with "${text}"`);
     return found;

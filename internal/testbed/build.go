@@ -38,12 +38,6 @@ func Current() Build { return Build{Name: "current", Root: checkout()} }
 // Path locates a file of the build.
 func (b Build) Path(name string) string { return filepath.Join(b.Root, name) }
 
-// HasRooms reports whether the build has rooms, streams and logins, which 0.1.0 lacks.
-func (b Build) HasRooms() bool {
-	_, err := os.Stat(b.Path("docs/rooms.md"))
-	return err == nil
-}
-
 // Hyroute prepares a run of the build's command.
 func (b Build) Hyroute(args ...string) *exec.Cmd {
 	command := exec.Command(b.Path("bin/hyroute"), args...)
@@ -92,18 +86,11 @@ func (b Build) Compile(program string, dirs ...string) (string, error) {
 		return "", err
 	}
 	defer os.Remove(overlay)
-	tags := ""
-	if !b.HasRooms() {
-		tags = "norooms,"
-	}
-	if _, err := os.Stat(b.Path("host/stream_save.go")); err != nil {
-		tags += "noresume"
-	}
 	// A release keeps the last binary for other checkouts. The go command replaces it unless its build ID is current,
 	// so a stale binary or a failed link only costs time.
 	kept := b.Path("bin/testbed-" + filepath.Base(binary))
 	os.Link(kept, binary)
-	command := exec.Command("go", "build", "-C", b.Root, "-trimpath", "-buildvcs=false", "-ldflags=-w", "-tags", tags,
+	command := exec.Command("go", "build", "-C", b.Root, "-trimpath", "-buildvcs=false", "-ldflags=-w",
 		"-overlay", overlay, "-o", binary, "./"+program)
 	if output, err := command.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("compile %s for %s: %w\n%s", program, b.Name, err, output)

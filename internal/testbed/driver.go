@@ -33,11 +33,8 @@ func (b Build) StartGo(t testing.TB) *Driver {
 // StartJS runs a driver for the build's JavaScript client in Node.
 func (b Build) StartJS(t testing.TB) *Driver {
 	t.Helper()
-	args := []string{"--expose-gc", Current().Path("internal/testbed/apidriver/driver.mjs"), b.Path("web/dist")}
-	if b != Current() { // 0.1.0 needs a global WebSocket
-		args = append([]string{"--experimental-websocket", "--no-warnings"}, args...)
-	}
-	return b.startDriver(t, "js", exec.Command("node", args...))
+	driver := Current().Path("internal/testbed/apidriver/driver.mjs")
+	return b.startDriver(t, "js", exec.Command("node", "--expose-gc", driver, b.Path("web/dist")))
 }
 
 func (b Build) startDriver(t testing.TB, language string, command *exec.Cmd) *Driver {

@@ -51,7 +51,7 @@ func (n *Node) Start() error {
 	return n.AwaitReady(context.Background())
 }
 
-// AwaitReady waits for the start-up lines and for /readyz, which 0.1.0 lacks.
+// AwaitReady waits for the start-up lines and for /readyz.
 func (n *Node) AwaitReady(ctx context.Context) error {
 	client := http.Client{Timeout: timeouts.Scale(time.Second), Transport: &http.Transport{DisableKeepAlives: true}}
 	return n.Await(ctx, "the start-up lines and /readyz", func() bool {
@@ -65,7 +65,7 @@ func (n *Node) AwaitReady(ctx context.Context) error {
 			return false
 		}
 		response.Body.Close()
-		return response.StatusCode == http.StatusOK || response.StatusCode == http.StatusNotFound
+		return response.StatusCode == http.StatusOK
 	})
 }
 

@@ -67,7 +67,7 @@ func playFeatures(t reporter, sys system, runNode func(testing.TB) *testbed.Node
 	// Each step has its own numbers, so that leaving out others changes it little.
 	reseed := func(step int) { s.random = rand.New(rand.NewPCG(uint64(seed), uint64(step))) }
 	reseed(0)
-	if seed%2 == 1 && *releaseDir == "" {
+	if seed%2 == 1 {
 		s.throws = seed
 	}
 	steps := []func(){s.chat, s.chat, s.edit, s.edit, s.stream, s.leave, s.disconnect, s.replace, s.replace, s.pause}

@@ -31,10 +31,7 @@ const (
 // TestFeatures uses rooms, streams and Yjs at random, while token requests and downloads of hyroute.wasm fail,
 // callbacks throw, connections are cut, runtimes close and the node restarts.
 func TestFeatures(t *testing.T) {
-	build := chooseBuild(t)
-	if !build.HasRooms() {
-		t.Skip("the release has no rooms")
-	}
+	build := currentBuild(t)
 	config := filepath.Join(t.TempDir(), "node.yaml")
 	if err := os.WriteFile(config, fmt.Appendf(nil, "auth: {jwt: {secret: %q}}", loginSecret), 0o600); err != nil {
 		t.Fatal(err)
@@ -44,7 +41,7 @@ func TestFeatures(t *testing.T) {
 	count := tier.Seeds(defaultFeatureSeeds)
 	found := runSeeds(t, count, func(t reporter, seed int) { playFeatures(t, s, runNode, seed) })
 	s.checkLeaks(t, found)
-	found.summarize(t, lostOnClose, gaveUp)
+	found.summarize(t)
 }
 
 // tokenFor signs a token that allows every name and room.

@@ -5,13 +5,10 @@
 //	export TIER=integration
 //	SEEDS=2000 go test ./e2e/internal/apitest
 //	FIRST_SEED=17 SEEDS=1 go test ./e2e/internal/apitest -run Seeds -v    # one seed, with its steps and events
-//	go test ./e2e/internal/apitest -run Seeds -release "$(compat/release 0.1.0)" -v
-//	SEEDS=200 go test ./e2e/internal/apitest -run Features -release "$(compat/release 0.2.0)" -v
 //	SEEDS=200 go test ./e2e/internal/apitest -run Crowds    # many callers on one listener
 //	FIRST_SEED=17 SEEDS=1 go test ./e2e/internal/apitest -run Features -steps 2,5    # shrink a failure
 //
-// A seed fixes the program but not the scheduling, so a failure may need -count to recur. With -release, TestSeeds
-// passes only if it finds the known faults of 0.1.0, and TestFeatures those of 0.2.0.
+// A seed fixes the program but not the scheduling, so a failure may need -count to recur.
 package apitest
 
 import (
@@ -25,10 +22,9 @@ import (
 )
 
 var (
-	onlySteps  = flag.String("steps", "", "in TestFeatures, run only the steps with these numbers")
-	workers    = flag.Int("workers", 12, "programs that run at once")
-	traceDir   = flag.String("traces", "", "existing directory for a trace of each program's core")
-	releaseDir = flag.String("release", "", "test the release built in this directory instead of the checkout")
+	onlySteps = flag.String("steps", "", "in TestFeatures, run only the steps with these numbers")
+	workers   = flag.Int("workers", 12, "programs that run at once")
+	traceDir  = flag.String("traces", "", "existing directory for a trace of each program's core")
 )
 
 const defaultSeeds = 50
@@ -42,16 +38,13 @@ type system struct {
 }
 
 func startSystem(t *testing.T) system {
-	build := chooseBuild(t)
+	build := currentBuild(t)
 	return system{build.StartNode(t).URL(), [2]*testbed.Driver{build.StartGo(t), build.StartJS(t)}}
 }
 
-func chooseBuild(t *testing.T) testbed.Build {
+func currentBuild(t *testing.T) testbed.Build {
 	tier.Integration(t)
 	build := testbed.Current()
-	if *releaseDir != "" {
-		build = testbed.Build{Name: "release", Root: *releaseDir}
-	}
 	// Looking at the files also ties Go's test cache to them.
 	for _, file := range []string{"bin/hyroute", "web/dist/hyroute.js"} {
 		if _, err := os.Stat(build.Path(file)); err != nil {

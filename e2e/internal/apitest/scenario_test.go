@@ -23,7 +23,7 @@ func play(t reporter, sys system, seed int) {
 	s := &scenario{t: t, model: model{random: rand.New(rand.NewPCG(uint64(seed), 0)), calls: map[string]*call{}}}
 	defer s.dump()
 	var programs []*program
-	routed := *releaseDir == "" && s.oneIn(3)
+	routed := s.oneIn(3)
 	for _, letter := range "abc" {
 		name := fmt.Sprintf("s%d%c", seed, letter)
 		p := &program{options: control.Options{URL: sys.node, Name: name, Key: name}}

@@ -29,7 +29,7 @@ type findings struct {
 	byKind map[string][]string
 }
 
-// reporter ends a test at its first fault. On the release faults are expected, so they are only counted.
+// reporter ends a test at its first fault.
 type reporter struct {
 	*testing.T
 	found *findings
@@ -41,9 +41,6 @@ func (r reporter) fault(kind, format string, args ...any) {
 	r.found.mu.Lock()
 	r.found.byKind[kind] = append(r.found.byKind[kind], r.Name()+": "+text)
 	r.found.mu.Unlock()
-	if *releaseDir != "" {
-		r.SkipNow()
-	}
 	r.T.Fatalf("%s: %s", kind, text)
 }
 
@@ -60,7 +57,7 @@ func TestSeeds(t *testing.T) {
 		}
 	})
 	s.checkLeaks(t, found)
-	found.summarize(t, heldUp, altered, stale)
+	found.summarize(t)
 }
 
 // runSeeds plays each seed as a subtest. Programs mostly wait, so -parallel's default would be too low.
@@ -89,14 +86,9 @@ func (s system) checkLeaks(t *testing.T, found *findings) {
 	}
 }
 
-// summarize logs the faults by kind. In a release, the known kinds must be among them.
-func (f *findings) summarize(t *testing.T, known ...string) {
+// summarize logs the faults by kind.
+func (f *findings) summarize(t *testing.T) {
 	for _, kind := range slices.Sorted(maps.Keys(f.byKind)) {
 		t.Logf("%d x %s, such as %.300s", len(f.byKind[kind]), kind, f.byKind[kind][0])
-	}
-	for _, kind := range known {
-		if *releaseDir != "" && f.byKind[kind] == nil {
-			t.Errorf("not found in the release: %s", kind)
-		}
 	}
 }

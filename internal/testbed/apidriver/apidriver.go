@@ -1,5 +1,5 @@
 // Package apidriver exposes the public Go API to tests, as the commands of package control; driver.mjs does the same
-// for JavaScript. Both use only what the releases have, so that the same tests can run against those.
+// for JavaScript. Both use only what the latest release has, so that the same tests can run against it.
 package apidriver
 
 import (

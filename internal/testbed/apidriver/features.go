@@ -1,5 +1,3 @@
-//go:build !norooms
-
 package apidriver
 
 import (
@@ -14,7 +12,7 @@ import (
 	"github.com/hyroute/hyroute/internal/testbed/control"
 )
 
-// features drives what 0.1.0 lacks: logins, rooms and streams.
+// features drives logins, rooms and streams.
 type features struct {
 	failedTokens atomic.Int64
 	directLimit  int

@@ -1,4 +1,4 @@
-// The part of driver.mjs for what 0.1.0 lacks: logins, rooms, streams and Yjs.
+// The part of driver.mjs for logins, rooms, streams and Yjs.
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { pathToFileURL } from "node:url";

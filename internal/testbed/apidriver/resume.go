@@ -1,5 +1,3 @@
-//go:build !noresume
-
 package apidriver
 
 import (

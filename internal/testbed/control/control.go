@@ -7,7 +7,7 @@ type Command struct {
 	ID      string `json:"id"`
 	Runtime string `json:"runtime"` // the test's handle for one run of a runtime
 	// Op is connect, ready, listen, register, unregister, call, consume, unblock, close, leaks or, in Go, consumers.
-	// From 0.2.0 on there are also join, leave, accept (streams), fail-tokens and, in JavaScript, provide (a Yjs
+	// There are also join, leave, accept (streams), fail-tokens and, in JavaScript, provide (a Yjs
 	// document), disconnect and edit.
 	Op      string  `json:"op"`
 	Name    string  `json:"name,omitempty"`  // of the endpoint, destination, gate, room, document or edit

@@ -92,15 +92,12 @@ type load struct {
 	Length            time.Duration `json:"ms"`
 }
 
-// openNATS is nil in a build for 0.1.0, which lacks the library.
-var openNATS func(options) (way, error)
-
 func (e *End) open(ctx context.Context, o options) (address string, err error) {
 	switch o.Subject {
 	case "pion":
 		e.way, err = openChannel(ctx, o, e.receive)
 	case "nats-go":
-		e.way, err = openNATS(o)
+		e.way, err = connectNATS(o)
 	default:
 		e.way, err = openHyroute(ctx, o, o.Direct || o.Subject == "hyroute-pion", e.receive)
 	}

@@ -3,7 +3,6 @@ package measure
 import (
 	"context"
 	"fmt"
-	"reflect"
 	"sync"
 
 	"github.com/hyroute/hyroute/host"
@@ -46,10 +45,7 @@ func openHyroute(ctx context.Context, o options, direct bool, receive func([]byt
 		}
 	}
 	options := host.Options{Name: o.Room + "-" + o.Role, NoDirect: !direct, Listener: listener}
-	// By name, because this is also built with releases that have no such option.
-	if mode := reflect.ValueOf(&options).Elem().FieldByName("Encryption"); mode.IsValid() {
-		mode.SetString(o.Encryption)
-	}
+	options.Encryption = host.Encryption(o.Encryption)
 	me, err := host.Connect(ctx, fmt.Sprintf("ws://%s:%d/ws", o.Host, o.Port), options)
 	if err != nil {
 		return nil, err

@@ -1,5 +1,3 @@
-//go:build !norooms
-
 package measure
 
 import (
@@ -15,8 +13,6 @@ type natsClient struct {
 	connection *nats.Conn
 	subject    string
 }
-
-func init() { openNATS = connectNATS }
 
 func connectNATS(o options) (way, error) {
 	connection, err := nats.Connect(fmt.Sprintf("nats://127.0.0.1:%d", o.Port))

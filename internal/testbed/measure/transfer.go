@@ -1,5 +1,3 @@
-//go:build !norooms
-
 package measure
 
 import (

@@ -32,7 +32,7 @@ export class Member {
    * @param {{ content?: Uint8Array, thrower?: import("../../../internal/testbed/thrower.mjs").Thrower }} application
    */
   constructor(number, { version, runtime, reads }, name, options, { content, thrower }) {
-    Object.assign(this, { number, reads, stores: !!options.store, isReleased: version.name !== "current" });
+    Object.assign(this, { number, reads, stores: !!options.store });
     if (content) Y.applyUpdate(this.doc, content);
     thrower?.watchDocument(this.doc, [this.doc.getText()]);
     this.tap = new Tap(runtime);

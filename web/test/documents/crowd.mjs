@@ -14,8 +14,6 @@ const pollTime = 40;
 const firstAnswerTimeout = 3000;
 // In bytes for each member: greetings, a comparison of digests, and an edit made meanwhile.
 const cost = { greeting: 350, comparison: 1200, edit: 250 };
-// So often may a released member cause the state vector and the deletions to travel.
-const releasedRounds = 5;
 
 /** @typedef {{ version: import("./versions.mjs").Version, runtime: import("hyroute").Runtime, reads?: boolean }} Client */
 
@@ -39,9 +37,7 @@ export class Crowd {
     this.storeChance = dice.pick([0, 0, 50, 100, 100]);
     this.secret = dice.chance(15) ? `the secret of seed ${seed}` : undefined;
     const mixed = dice.chance(70);
-    // Version 0.2.0 has neither secrets nor storage.
-    const fits = ({ name }) => name !== "0.2.0" || (!this.secret && this.storeChance < 100);
-    this.clients = clients.filter(({ version }) => version.name === "current" || (mixed && fits(version)));
+    this.clients = clients.filter(({ version }) => version.name === "current" || mixed);
   }
 
   /** The part without faults of the network, in which each message can be counted. */
@@ -96,7 +92,7 @@ export class Crowd {
 
   /** @param {Client} client @param {Uint8Array} [content] */
   #open(client = this.#dice.pick(this.clients), content = undefined) {
-    const store = client.version.name !== "0.2.0" && this.#dice.chance(this.storeChance);
+    const store = this.#dice.chance(this.storeChance);
     const options = { directLimit: this.#dice.pick([0, 16]), ...(store && { store }) };
     if (this.secret) options.secret = this.secret;
     const thrower = client.version.name === "current" ? this.thrower : undefined;
@@ -141,7 +137,7 @@ export class Crowd {
   /** Its last edit reaches only one member. @param {Member} member @param {Member} anchor */
   async #kill(member, anchor) {
     const others = this.#members.filter((one) => one !== member && one.provider.synced && !one.reads);
-    const remover = others.find(({ isReleased }) => !isReleased);
+    const remover = others[0];
     if (!remover) return;
     const witness = this.#dice.pick(others);
     this.trace.push(`${member.number} dies, heard by ${witness.number}`);
@@ -180,14 +176,14 @@ export class Crowd {
     const sources = 1 + Math.floor(Math.log2(1 + (performance.now() - start) / firstAnswerTimeout));
     // With storage, the document comes from the log.
     const copies = this.storeChance === 100 ? 0 : sources;
-    const each = cost.greeting + edits * cost.edit + (edits > 0 || this.#released > 0 ? cost.comparison : 0);
+    const each = cost.greeting + edits * cost.edit + (edits > 0 ? cost.comparison : 0);
     const { length } = Y.encodeStateAsUpdate(this.#members[0].doc);
     this.#checkCost("join", joining, copies * length + sources * cost.comparison, each);
 
     const candidates = this.#members.filter((one) => this.#members.some((other) => other !== one && !other.reads));
     const leaver = this.#dice.pick(candidates);
     // An older member may be the hub, with something left to pass on.
-    const isNoticeOnly = leaver === this.#members.at(-1) && this.#released === 0;
+    const isNoticeOnly = leaver === this.#members.at(-1);
     this.trace.push(`${leaver.number} leaves quietly`);
     this.#members = this.#members.filter((other) => other !== leaver);
     const leaving = await this.#costOf(() => leaver.provider.destroy());
@@ -197,10 +193,6 @@ export class Crowd {
 
   get #disturbed() {
     return this.#taps.some(({ disturbed }) => disturbed);
-  }
-
-  get #released() {
-    return this.#members.filter(({ isReleased }) => isReleased).length;
   }
 
   /** @param {() => Promise<void>} action */
@@ -213,16 +205,10 @@ export class Crowd {
 
   /** @param {"join" | "leave"} rule @param {number} bytes @param {number} once @param {number} each */
   #checkCost(rule, bytes, once, each) {
-    const [{ doc }] = this.#members;
-    const vector = Y.encodeStateVector(doc);
-    const history = vector.length + Y.encodeStateAsUpdate(doc, vector).length;
     const count = this.#members.length;
-    // If the oldest member is a released one, it broadcasts its state vector.
-    const forReleased = this.#released * releasedRounds * history + (this.#released > 0 ? count * vector.length : 0);
-    const limit = once + count * each + forReleased;
-    const members = `${count} members, ${this.#released} of them released`;
+    const limit = once + count * each;
     if (bytes > limit && !this.#disturbed)
-      throw new Breach(rule, `a ${rule} costs ${bytes} bytes with ${members}; the limit is ${limit}`);
+      throw new Breach(rule, `a ${rule} costs ${bytes} bytes with ${count} members; the limit is ${limit}`);
   }
 
   async #settle() {
@@ -240,7 +226,7 @@ export class Crowd {
     const clients = members.map(({ doc }) => doc.clientID);
     const hasAll = (member) => writers.every((writer) => member.hasAllOf(writer));
     const seesAll = ({ provider }) => clients.every((client) => provider.awareness.getStates().has(client));
-    const isConfirmed = ({ provider, isReleased }) => isReleased || writers.length < 2 || !provider.hasUnsyncedChanges;
+    const isConfirmed = ({ provider }) => writers.length < 2 || !provider.hasUnsyncedChanges;
     await this.#until("other", () => members.every(({ provider }) => provider.synced));
     await this.#until("equal", () => members.every(hasAll));
     await this.#until("equal", () => this.lostEdits || this.#disturbed || contains(writers[0].doc, this.#delivered));

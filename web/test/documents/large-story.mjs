@@ -48,8 +48,7 @@ export class LargeStory {
     const options = Array.from({ length: dice.pick([1, 2, 3]) }, (_, i) => {
       return i === 0 || dice.chance(60) ? { link: mobile } : {};
     });
-    const recent = releases.filter(({ name }) => name >= "0.7.0");
-    if (dice.chance(40) && recent.length > 0) options.push({ version: dice.pick(recent) });
+    if (dice.chance(40) && releases.length > 0) options.push({ version: dice.pick(releases) });
     this.#visitors = options.map((one) => new Visitor(site, this.name, { ...one, secret: this.secret }));
     for (const visitor of this.#visitors) visitor.compacts = (size, done) => this.#noteSnapshot(visitor, size, done);
     const members = this.#visitors.map(({ link, version }) => `${link.uplink ? "mobile" : "fast"} ${version.name}`);

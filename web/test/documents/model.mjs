@@ -32,9 +32,7 @@ export async function runSeeds(first, count, { rateLimit = true, releases = [] }
       viewer: await several(1, "viewer"),
       newcomer: await several(2, "viewer"),
     };
-    // Earlier releases did not give these guarantees.
-    for (const version of releases.filter(({ name }) => name >= "0.4.0"))
-      pool.owner.push(await site.connect("owner", { version }));
+    for (const version of releases) pool.owner.push(await site.connect("owner", { version }));
     const stories = new Set(Array.from({ length: count }, (_, i) => new Story(first + i, site, pool)));
     const each = (action) => forEach(stories, breaches, action);
     const act = (story) => story.act(stepsPerAct);
@@ -71,7 +69,7 @@ export async function runCrowds(first, count, { releases = [] } = {}) {
       ...[undefined, undefined, undefined, 1e6, 1e6].map((uplink) => client(current, "owner", uplink)),
       client(current, "viewer", 1e6),
       ...releases.map((version) => client(version, "owner")),
-      ...releases.slice(-1).map((version) => client(version, version.name === "0.2.0" ? "owner" : "viewer", 1e6)),
+      ...releases.map((version) => client(version, "viewer", 1e6)),
     ]);
     const crowds = new Set(Array.from({ length: count }, (_, i) => new Crowd(first + i, clients)));
     const each = (action) => Promise.all(forEach(crowds, breaches, action));

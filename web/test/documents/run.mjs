@@ -1,5 +1,5 @@
 // The model test of documents.
-// Usage: node test/documents/run.mjs [--only storage|crowds|links|large] [--release VERSION=DIRECTORY]...
+// Usage: node test/documents/run.mjs [--only storage|crowds|links|large] [--release DIRECTORY]
 //   [--batch N] [--width N] SEEDS [FIRST_SEED]
 // A batch of seeds runs side by side. With less than a core, 100 of them miss the clients' deadlines; use 20.
 // Of the seeds with slow links, `width` run at once. Each takes about a minute, and 30 of them most of a core.
@@ -18,7 +18,7 @@ const seedsPerLargeOne = 10;
 const maxLateShare = 0.003;
 const options = {
   only: { type: "string" },
-  release: { type: "string", multiple: true, default: [] },
+  release: { type: "string" },
   batch: { type: "string", default: "100" },
   width: { type: "string", default: "30" },
 };
@@ -28,7 +28,7 @@ const batch = Number(flags.batch);
 if (!Number.isInteger(batch) || batch < 1) throw new Error(`--batch must be a positive integer, got ${flags.batch}`);
 const width = Number(flags.width);
 if (!Number.isInteger(width) || width < 1) throw new Error(`--width must be a positive integer, got ${flags.width}`);
-const releases = await Promise.all(flags.release.map(loadRelease));
+const releases = flags.release ? [await loadRelease(flags.release)] : [];
 const parts = { storage: runSeeds, crowds: runCrowds };
 if (flags.only && !["links", "large", ...Object.keys(parts)].includes(flags.only))
   throw new Error(`--only must be storage, crowds, links or large, got ${flags.only}`);

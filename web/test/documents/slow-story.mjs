@@ -40,12 +40,7 @@ export class SlowStory {
     const count = dice.pick([2, 3, 3]);
     const surelySlow = dice.below(count);
     this.#clients = Array.from({ length: count }, (_, i) => this.#drawClient(i === surelySlow || dice.chance(30)));
-    // A released client takes slowness for failure when it loads, stores, or has a session with a slow member. So it
-    // only answers, through the node.
-    const [founder] = this.#clients;
-    const onlyAnswers = !options.store && options.directLimit === 0 && !founder.uplink;
-    const released = dice.chance(30) && onlyAnswers && releases.at(-1);
-    if (released && released.name >= "0.5.0") founder.version = released;
+    if (dice.chance(30) && releases.length > 0) this.#clients[0].version = dice.pick(releases);
     // The slowest link needs longer for the document than any timer lasts.
     const slowest = Math.min(...this.#clients.flatMap(({ uplink, downlink }) => [uplink, downlink].map(rateOf)));
     this.#size = slowest * (7 + dice.below(4));
@@ -68,7 +63,7 @@ export class SlowStory {
     // It uploads the edit for the log, and for nobody else.
     const [{ members, options }] = this.#teams;
     const copies = members[founder].router.uplink.bytes / this.#size;
-    if (this.#clients[founder].version === current && copies > Number(options.store) + 0.75)
+    if (copies > Number(options.store) + 0.75)
       throw new Breach("twice", `a lone member has uploaded ${copies.toFixed(1)} times its edit`);
 
     const groups = this.#dice.chance(40) ? [others] : others.map((one) => [one]);

@@ -30,7 +30,7 @@ export class Tap {
   async join(name, options) {
     const room = await this.#runtime.join(name, options);
     const [send, broadcast] = [room.send.bind(room), room.broadcast.bind(room)];
-    const [sent, received, known] = [new Map(), new Map(), new Set(room.others.map(({ id }) => keyOf(id)))];
+    const [sent, received, known] = [new Map(), new Map(), new Set(room.others.map(({ id }) => id))];
     [this.room, this.#sent, this.#received, this.#known] = [room, sent, received, known];
     room.send = (id, value, options) => {
       count(sent, id, value);
@@ -41,9 +41,9 @@ export class Tap {
       for (const { id } of room.others) count(sent, id, value);
       return broadcast(value, options);
     };
-    room.on("join", ({ id }) => known.add(keyOf(id)));
+    room.on("join", ({ id }) => known.add(id));
     room.on("leave", ({ id, reason }) => {
-      known.delete(keyOf(id));
+      known.delete(id);
       this.disturbed ||= reason === "lost" || reason === "slow";
     });
     room.on("gap", () => {
@@ -68,10 +68,5 @@ export class Tap {
 
 /** @type {(counts: Map<string, number>, id: string, value: Uint8Array) => void} */
 function count(counts, id, value) {
-  if (value[0] !== awareness) counts.set(keyOf(id), (counts.get(keyOf(id)) ?? 0) + 1);
-}
-
-/** Version 0.2.0 lists a read-only member with a slash after its ID. @type {(id: string) => string} */
-function keyOf(id) {
-  return id.replace(/\/$/, "");
+  if (value[0] !== awareness) counts.set(id, (counts.get(id) ?? 0) + 1);
 }

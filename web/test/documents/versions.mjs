@@ -19,19 +19,17 @@ export const current = { name: "current", connect, module: await load(), Provide
 
 /**
  * Loads a release that compat/release has built. It runs from a copy, so that it shares this checkout's Yjs.
- * @param {string} release VERSION=DIRECTORY
+ * @param {string} root
  * @returns {Promise<Version>}
  */
-export async function loadRelease(release) {
-  const [name, root] = release.split("=");
+export async function loadRelease(root) {
   const folder = mkdtempSync(join(tmpdir(), "hyroute-release-"));
   process.on("exit", () => rmSync(folder, { recursive: true }));
   cpSync(join(root, "web/dist"), folder, { recursive: true, filter: (path) => !/\.br$|types$/.test(path) });
   writeFileSync(join(folder, "package.json"), '{"type": "module"}');
   symlinkSync(fileURLToPath(new URL("../../node_modules", import.meta.url)), join(folder, "node_modules"));
   const manifest = JSON.parse(readFileSync(join(root, "web/package.json"), "utf8"));
-  const entry = manifest.exports["."].node ?? manifest.exports["."].default;
-  const main = await import(pathToFileURL(join(folder, entry.replace("./dist/", ""))));
-  const yjs = await import(pathToFileURL(join(folder, "yjs.js")));
-  return { name, connect: main.connect, module: await main.load(), Provider: yjs.HyrouteProvider };
+  const open = (entry) => import(pathToFileURL(join(folder, manifest.exports[entry].node.replace("./dist/", ""))));
+  const [main, yjs] = await Promise.all([open("."), open("./yjs")]);
+  return { name: manifest.version, connect: main.connect, module: await main.load(), Provider: yjs.HyrouteProvider };
 }

@@ -1,4 +1,4 @@
-/** Members, also of releases, that get each confirmed HTTP broadcast or a gap. A trace's grab is a broadcast. */
+/** Members, also released ones, that get each confirmed HTTP broadcast or a gap. A trace's grab is a broadcast. */
 export class Audience {
   confirmed = 0;
   #members = new Map();
@@ -6,12 +6,10 @@ export class Audience {
   #pending = 0;
   #name;
   #site;
-  #mixed;
   #runtimes;
   #fail;
 
-  constructor(seed, site, { runtimes, mixed }, fail) {
-    this.#mixed = mixed;
+  constructor(seed, site, runtimes, fail) {
     this.#name = `audience${seed}`;
     this.#site = site;
     this.#runtimes = runtimes;
@@ -27,9 +25,7 @@ export class Audience {
   get unrest() {
     if (this.#pending > 0) return "a call is pending";
     for (const [link, { owed, got, excused }] of this.#members) {
-      // Released members cannot say what they got, so the node needs time to notice.
-      const provable = owed.filter(({ time }) => !this.#mixed || !this.#site.endedSoonAfter(time, link));
-      const missing = provable.map(({ number }) => number).filter((number) => number > excused && !got.has(number));
+      const missing = owed.filter((number) => number > excused && !got.has(number));
       if (missing.length > 0) return `p${link} has had no gap, and lacks the broadcasts ${missing}`;
     }
     return undefined;
@@ -52,6 +48,6 @@ export class Audience {
     this.#pending--;
     if (!answer?.recipients) return;
     this.confirmed++;
-    for (const { owed } of present) owed.push({ number, time: performance.now() });
+    for (const { owed } of present) owed.push(number);
   }
 }

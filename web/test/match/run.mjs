@@ -1,5 +1,5 @@
 // The model of a match, on real nodes. SEEDS and FIRST_SEED choose the seeds.
-// Usage: node web/test/match/run.mjs [VERSION=DIRECTORY]...
+// Usage: node web/test/match/run.mjs [RELEASE_DIRECTORY]
 import { setTimeout as sleep } from "node:timers/promises";
 import { seeds } from "../../../internal/testbed/tier.mjs";
 import { current, loadRelease } from "../documents/versions.mjs";
@@ -10,7 +10,7 @@ import { faultsOf, inOrder, links, movesOf, siteOf } from "./trace.mjs";
 
 const sitesAtOnce = 3;
 const restLimit = 120_000;
-const releases = await Promise.all(process.argv.slice(2).map(loadRelease));
+const release = process.argv[2] && (await loadRelease(process.argv[2]));
 const all = seeds(15);
 const failed = new Set();
 const totals = { seeds: 0, decisions: 0, broadcasts: 0 };
@@ -25,10 +25,9 @@ async function storiesAt(site, number) {
   const listeners = [];
   for (let link = 0; link < links.all; link++) {
     players.push(await site.connect(link, current, link < links.players ? undefined : { observe: true }));
-    const release = link % 3 === 0 && releases[(number + link / 3) % releases.length];
-    listeners.push(release ? await site.connect(link, release) : players[link]);
+    listeners.push(release && link % 3 === 0 ? await site.connect(link, release) : players[link]);
   }
-  const audiences = [{ runtimes: players }, { runtimes: listeners, mixed: releases.length > 0 }];
+  const audiences = [players, listeners];
   const storyOf = (seed) => ({
     seed,
     match: new Match(seed, players, (text) => fail(seed, text)),

@@ -9,10 +9,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster, freeAddress, Node } from "../../../internal/testbed/launcher.mjs";
 import { links } from "./trace.mjs";
 
-const grace = 4000;
-const slack = 2000;
-const longestStall = 20_000;
-
 /** A load balancer for one link. While it is `cut` it refuses sockets, and while it is in a `stall` it is silent. */
 class Balancer {
   #state = "mend";
@@ -51,7 +47,6 @@ export class Site {
   #addresses = [];
   #nodes = [];
   #cluster;
-  #faults = [];
   #balancers = [];
   #runtimes = [];
   #changes = Promise.resolve();
@@ -95,15 +90,7 @@ export class Site {
       .catch(() => undefined);
   }
 
-  /** Whether a node has ended before it could notice that a link was down at this time. */
-  endedSoonAfter(time, link) {
-    const ends = this.#faults.filter((fault) => ["stop", "kill"].includes(fault.do) && fault.time > time - slack);
-    const lastFault = this.#faults.findLast((fault) => fault.link === link && fault.time < time + slack);
-    return ends.some((end) => end.time < time + (lastFault?.do === "stall" ? longestStall : grace + slack));
-  }
-
   apply(fault) {
-    this.#faults.push({ ...fault, time: performance.now() });
     if ("link" in fault) this.#balancers[fault.link].set(fault.do);
     else this.#changes = this.#changes.then(() => this.#nodes[fault.node][fault.do]());
   }

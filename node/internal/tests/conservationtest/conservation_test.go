@@ -30,7 +30,6 @@ import (
 var (
 	binary   = flag.String("hyroute", "", "the absolute path of a hyroute command to test in place of this source")
 	released = flag.String("released", "", "the absolute path of a release's command, for half of the subscribers' nodes")
-	old      = flag.Bool("old", false, "do without whenFull and the reasons of dead letters, which 0.2.0 lacks")
 	patience = flag.Duration("patience", timeouts.Long, "how long a message may be missing before it counts as lost")
 	shrink   = flag.Bool("shrink", false, "look for fewer steps with which a seed fails alone")
 )

@@ -176,7 +176,7 @@ func (m *model) bury(from *pool, id, reason string) *entry {
 		return nil
 	case !e.doomed:
 		panic(fmt.Sprintf("%s of %s is a dead letter (%q), but has not failed for good", id, from, reason))
-	case !*old && !slices.ContainsFunc(e.reasons, func(want string) bool { return strings.Contains(reason, want) }):
+	case !slices.ContainsFunc(e.reasons, func(want string) bool { return strings.Contains(reason, want) }):
 		panic(fmt.Sprintf("the dead letter %s of %s has the reason %q, not one of %q", id, from, reason, e.reasons))
 	}
 	from.remove(e)

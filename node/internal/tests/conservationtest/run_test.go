@@ -43,7 +43,7 @@ func newRun(n *node, seed int, skip map[int]bool) *run {
 	for i := range 2 {
 		r.queues = append(r.queues, r.newPool(fmt.Sprint(r.prefix, ".q", i)))
 		template := r.newPool("")
-		template.topic, template.refuses = fmt.Sprint(r.prefix, ".t", i), r.chance(40) && !*old
+		template.topic, template.refuses = fmt.Sprint(r.prefix, ".t", i), r.chance(40)
 		r.topics = append(r.topics, template.topic)
 		for k := range 1 + r.IntN(2) {
 			p := *template

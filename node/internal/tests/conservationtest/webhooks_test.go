@@ -71,9 +71,6 @@ type hook struct {
 
 // addWebhooks gives every other seed a webhook. It returns further addressSettings, and the webhooks section.
 func addWebhooks(t *testing.T, runs []*run, smallDisk bool) string {
-	if *binary != "" { // an earlier release would refuse the section
-		return ""
-	}
 	routes := http.NewServeMux()
 	endpoint := httptest.NewServer(routes)
 	t.Cleanup(func() {

@@ -1,5 +1,5 @@
 // A double of each type that applications build by hand, with only the members that 0.8.0 requires. Do not add a member
-// here to make this compile: make the new member optional. compat/api_test.go compiles this file against 0.8.0 too.
+// here to make this compile: make the new member optional. compat/ compiles this file against the latest release too.
 import type * as hyroute from "hyroute";
 import type { AlarmInfo } from "hyroute/cloudflare";
 import type { FileSource } from "hyroute/node";

@@ -1,4 +1,4 @@
-// A program without a schema. compat/api_test.go compiles it against 0.4.0 too, so it uses nothing newer.
+// A program without a schema. compat/ compiles it against the latest release too, so it uses nothing newer.
 import type { BrowsableQueue, Delivered, Endpoint, Handler, Listener, Message, Queue, Room, Runtime } from "hyroute";
 import { connect, type RequestOptions, type RoomMessage, type RuntimeEvents, type Sent, type Topic } from "hyroute";
 import { connect as connectWorker, HyrouteObject } from "hyroute/cloudflare";
