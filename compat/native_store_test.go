@@ -1,12 +1,8 @@
 package compat
 
 import (
-	"archive/tar"
-	"compress/gzip"
 	"encoding/json"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -30,24 +26,8 @@ type nativeFacts struct {
 
 // unpackNative copies a release's fixture to a new folder.
 func unpackNative(t *testing.T, version string) (dir string, facts nativeFacts) {
-	unzipped, err := gzip.NewReader(strings.NewReader(read(t, "testdata/"+version+"/native.tar.gz")))
-	check(t, err)
 	dir = t.TempDir()
-	for archive := tar.NewReader(unzipped); ; {
-		header, err := archive.Next()
-		if err == io.EOF {
-			break
-		}
-		check(t, err)
-		path := filepath.Join(dir, header.Name)
-		if header.Typeflag == tar.TypeDir {
-			check(t, os.MkdirAll(path, 0o700))
-			continue
-		}
-		content, err := io.ReadAll(archive)
-		check(t, err)
-		check(t, os.WriteFile(path, content, 0o600))
-	}
+	run(t, ".", "node", "stored/unpack.mjs", "native", version, dir)
 	check(t, json.Unmarshal([]byte(read(t, filepath.Join(dir, "facts.json"))), &facts))
 	return dir, facts
 }

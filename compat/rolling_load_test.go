@@ -1,8 +1,11 @@
 package compat
 
 import (
+	"bufio"
 	"context"
 	"fmt"
+	"os"
+	"os/exec"
 	"slices"
 	"strconv"
 	"sync"
@@ -21,6 +24,9 @@ type flow interface {
 	expect(t *testing.T, count int)
 }
 
+// A nodeChoice returns the URLs for a new client of a driver.
+type nodeChoice func(*testbed.Driver) string
+
 // A queueFlow goes from a driver's client through a queue to another's.
 type queueFlow struct {
 	name               string
@@ -28,15 +34,17 @@ type queueFlow struct {
 	calls              []string
 }
 
-func startQueueFlow(t *testing.T, from, to *testbed.Driver, urls func() string) *queueFlow {
+func startQueueFlow(t *testing.T, from, to *testbed.Driver, urlFor nodeChoice) *queueFlow {
 	f := &queueFlow{name: testbed.Unique("queue:///jobs")}
-	f.producer, f.consumer = from.Connect(t, control.Options{URL: urls()}), to.Connect(t, control.Options{URL: urls()})
+	f.producer = from.Connect(t, control.Options{URL: urlFor(from)})
+	f.consumer = to.Connect(t, control.Options{URL: urlFor(to)})
 	f.consumer.Do("consume", f.name)
 	return f
 }
 
 func (f *queueFlow) send(n int) {
-	f.calls = append(f.calls, f.producer.Post(control.Call{Kind: "publish", To: f.name, Body: fmt.Sprintf(`{"id":"%d"}`, n)}))
+	call := control.Call{Kind: "publish", To: f.name, Body: fmt.Sprintf(`{"id":"%d"}`, n)}
+	f.calls = append(f.calls, f.producer.Post(call))
 }
 
 func (f *queueFlow) expect(t *testing.T, count int) {
@@ -54,7 +62,7 @@ func (f *queueFlow) expect(t *testing.T, count int) {
 	}
 }
 
-// An orderedFlow writes one message after the other, with this build's Go client. They must arrive once and in order.
+// An orderedFlow writes one message after the other. They must arrive once and in order.
 type orderedFlow struct {
 	name    string
 	pending chan int
@@ -112,32 +120,59 @@ func connect(t *testing.T, url string) *host.Runtime {
 	return r
 }
 
+// startScriptFlow goes through a "topic" or a "log", with the JavaScript client of a build.
+func startScriptFlow(t *testing.T, build testbed.Build, kind string, urls func() string) *orderedFlow {
+	f := newOrderedFlow("the " + kind + " of " + build.Name)
+	script := exec.CommandContext(t.Context(), "node", "rolling-flow.mjs", build.Root, kind, urls(), urls())
+	script.Stderr = os.Stderr
+	input, err := script.StdinPipe()
+	check(t, err)
+	output, err := script.StdoutPipe()
+	check(t, err)
+	check(t, script.Start())
+	t.Cleanup(func() { script.Wait() })
+	lines := bufio.NewScanner(output)
+	if !lines.Scan() {
+		t.Fatalf("%s did not start", f.name)
+	}
+	go func() {
+		for lines.Scan() {
+			f.add(lines.Text())
+		}
+	}()
+	go f.writeWith(t.Context(), func(text string) error {
+		_, err := fmt.Fprintln(input, text)
+		return err
+	})
+	return f
+}
+
 // startTopicFlow has a durable subscriber, which may get a message again if it is marked as a repeat.
-func startTopicFlow(t *testing.T, urls func() string) *orderedFlow {
+func startTopicFlow(t *testing.T, url string) *orderedFlow {
 	f, ctx := newOrderedFlow("the durable subscription"), t.Context()
-	_, err := connect(t, urls()).Topic("prices").Subscribe(ctx, func(d *host.Delivered) error {
+	_, err := connect(t, url).Topic("prices").Subscribe(ctx, func(d *host.Delivered) error {
 		if !d.Redelivered || !slices.Contains(f.arrived(), d.Text()) {
 			f.add(d.Text())
 		}
 		return nil
 	}, host.ConsumeOptions{Durable: "kept"})
 	check(t, err)
-	topic := connect(t, urls()).Topic("prices")
+	topic := connect(t, url).Topic("prices")
 	go f.writeWith(ctx, func(text string) error { return topic.Publish(ctx, text) })
 	return f
 }
 
 // startLogFlow has a reader that follows the stored entries of a room's log.
-func startLogFlow(t *testing.T, urls func() string) *orderedFlow {
+func startLogFlow(t *testing.T, url string) *orderedFlow {
 	f, ctx := newOrderedFlow("the log's follower"), t.Context()
-	writer := openLog(t, urls())
-	go f.readLog(ctx, openLog(t, urls()))
+	writer := openLog(t, url, "current")
+	go f.readLog(ctx, openLog(t, url, "current"))
 	go f.writeWith(ctx, func(text string) error { return writer.Append(ctx, text) })
 	return f
 }
 
-func openLog(t *testing.T, url string) *host.RoomLog {
-	room, err := connect(t, url).Join(t.Context(), "history", host.JoinOptions{})
+func openLog(t *testing.T, url, name string) *host.RoomLog {
+	room, err := connect(t, url).Join(t.Context(), name, host.JoinOptions{})
 	check(t, err)
 	log, err := room.OpenLog(t.Context(), host.RoomLogOptions{NoLive: true})
 	check(t, err)

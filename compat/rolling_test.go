@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,30 +14,37 @@ import (
 	"github.com/hyroute/hyroute/internal/testbed/control"
 )
 
-// TestRollingUpgrade upgrades the three nodes of the release one at a time, while released and current clients use
-// queues, topics, rooms and logs. Nothing may be lost, and no member of a room may seem to leave.
+// TestRollingUpgrade upgrades the three nodes of the release one at a time, while its clients use queues, topics, rooms
+// and logs. Current clients join in at the first upgraded node. Nothing may be lost, and no member may seem to leave.
 func TestRollingUpgrade(t *testing.T) {
 	release, current := startWithRelease(t)
-	drivers := []*testbed.Driver{current.StartGo(t), current.StartJS(t), release.StartGo(t), release.StartJS(t)}
+	released := []*testbed.Driver{release.StartGo(t), release.StartJS(t)}
+	drivers := append([]*testbed.Driver{current.StartGo(t), current.StartJS(t)}, released...)
 	cluster := release.StartCluster(t, 3, "--cluster-timeout", "10s", "--room-grace", "2m")
 	all := cluster.URLs()
-	urls := func() string { // each client begins at the next node
+	anyNode := func() string { // each client begins at the next node
 		all = append(all[1:], all[0])
 		return strings.Join(all, ",")
 	}
+	first := (cluster.Owner() + 1) % len(cluster.Nodes) // so that current clients meet the release's services
+	upgraded := cluster.Nodes[first].URL()
+	urlFor := func(d *testbed.Driver) string {
+		if slices.Contains(released, d) {
+			return anyNode()
+		}
+		return upgraded
+	}
 
-	gone := release.StartGo(t).Connect(t, control.Options{URL: urls(), Name: "stored"})
+	gone := release.StartGo(t).Connect(t, control.Options{URL: anyNode(), Name: "stored"})
 	delivered(t, gone.Call(control.Call{Kind: "publish", To: "queue:///backlog", Body: `{"id":"job"}`}))
 	gone.Driver.Kill() // so that only the registry knows the name
 
-	l := load{flows: []flow{
-		startRoomFlow(t, drivers, 0, urls), startRoomFlow(t, drivers, 16, urls),
-		startTopicFlow(t, urls), startLogFlow(t, urls),
-	}}
-	for i, producer := range drivers {
-		l.flows = append(l.flows, startQueueFlow(t, producer, drivers[len(drivers)-1-i], urls))
-	}
-	for _, node := range cluster.Nodes {
+	var l load
+	l.addRoomsAndQueues(t, released, urlFor)
+	history := l.add(startScriptFlow(t, release, "log", anyNode))
+	l.add(startScriptFlow(t, release, "topic", anyNode))
+	for i := range cluster.Nodes {
+		node := cluster.Nodes[(first+i)%len(cluster.Nodes)]
 		l.during(t, func() error {
 			if err := node.Stop(syscall.SIGTERM, testbed.Timeout); err != nil {
 				return err
@@ -44,27 +52,52 @@ func TestRollingUpgrade(t *testing.T) {
 			node.Use(current)
 			return node.Start()
 		})
+		if i == 0 {
+			l.addRoomsAndQueues(t, drivers, urlFor)
+			l.add(startTopicFlow(t, upgraded))
+			l.add(startLogFlow(t, upgraded))
+		}
 	}
 
-	newcomer := newOrderedFlow("a new reader of the log")
-	go newcomer.readLog(t.Context(), openLog(t, urls()))
-	newcomer.expect(t, l.sent)
-	consumer := drivers[0].Connect(t, control.Options{URL: urls()})
+	newcomer := newOrderedFlow("a new reader of the release's log")
+	go newcomer.readLog(t.Context(), openLog(t, anyNode(), "released"))
+	newcomer.expect(t, history.sent)
+	consumer := drivers[0].Connect(t, control.Options{URL: anyNode()})
 	consumer.Do("consume", "queue:///backlog")
 	consumer.Await(control.Received, "job")
-	entry, err := connect(t, urls()).Ask(t.Context(),
+	_, err := connect(t, anyNode()).Ask(t.Context(),
 		host.Draft{To: "global://registry", Type: "read", Value: map[string]string{"resource": gone.Address}})
-	check(t, err)
-	if !strings.Contains(entry.Text(), gone.URL) {
-		t.Errorf("the registry lost the name of %s: %s", gone.URL, entry.Text())
+	// The entry of an absent runtime comes with the code 408.
+	if absent, ok := errors.AsType[*host.Error](err); !ok || absent.Answer == nil {
+		t.Errorf("reading the name of an absent runtime: %v", err)
+	} else if entry := absent.Answer.Text(); !strings.Contains(entry, gone.URL) {
+		t.Errorf("the registry lost the name of %s: %s", gone.URL, entry)
 	}
-	t.Logf("%d flows have carried %d messages each", len(l.flows), l.sent)
+	t.Logf("%d flows have carried up to %d messages each", len(l.flows), history.sent)
 }
 
 // A load sends on all flows at a steady rate.
-type load struct {
-	flows []flow
-	sent  int
+type load struct{ flows []*countedFlow }
+
+type countedFlow struct {
+	flow
+	sent int
+}
+
+func (l *load) add(f flow) *countedFlow {
+	counted := &countedFlow{flow: f}
+	l.flows = append(l.flows, counted)
+	return counted
+}
+
+// addRoomsAndQueues gives each driver a member in two rooms, a producer and a consumer.
+func (l *load) addRoomsAndQueues(t *testing.T, drivers []*testbed.Driver, urlFor nodeChoice) {
+	for _, directLimit := range []int{0, 16} {
+		l.add(startRoomFlow(t, drivers, directLimit, urlFor))
+	}
+	for i, producer := range drivers {
+		l.add(startQueueFlow(t, producer, drivers[len(drivers)-1-i], urlFor))
+	}
 }
 
 // during sends from before a change until after it, and checks all that has been sent so far.
@@ -73,9 +106,9 @@ func (l *load) during(t *testing.T, change func() error) {
 	const margin = 10 // rounds
 	round := func() {
 		for _, f := range l.flows {
-			f.send(l.sent)
+			f.send(f.sent)
+			f.sent++
 		}
-		l.sent++
 		time.Sleep(100 * time.Millisecond) // bounds the load
 	}
 	for range margin {
@@ -91,7 +124,7 @@ func (l *load) during(t *testing.T, change func() error) {
 		round()
 	}
 	for _, f := range l.flows {
-		f.expect(t, l.sent)
+		f.expect(t, f.sent)
 	}
 }
 
@@ -103,10 +136,10 @@ type roomMember struct {
 // In a roomFlow, a client of each driver broadcasts to the others.
 type roomFlow []roomMember
 
-func startRoomFlow(t *testing.T, drivers []*testbed.Driver, directLimit int, urls func() string) (room roomFlow) {
+func startRoomFlow(t *testing.T, drivers []*testbed.Driver, directLimit int, urlFor nodeChoice) (room roomFlow) {
 	name := testbed.Unique("room")
 	for _, d := range drivers {
-		r := d.Connect(t, control.Options{URL: urls(), DirectLimit: directLimit})
+		r := d.Connect(t, control.Options{URL: urlFor(d), DirectLimit: directLimit})
 		room = append(room, roomMember{r, r.Do("join", name).To})
 	}
 	for _, m := range room {

@@ -3,6 +3,7 @@ package compat
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -15,31 +16,37 @@ type roamer struct {
 	*testbed.Runtime
 	router *testbed.Router
 	node   int
+	picky  bool // a current client, which refuses the release's nodes
 }
 
 // TestRollingTopics upgrades three nodes, the queue owner last. At each stage, released and current subscribers begin
-// at every node, and move to the next amid messages. While the owner stays, each gets all of them once and in order.
+// at every node that they can use, and move to the next amid messages. While the owner stays, each gets all of them
+// once and in order.
 func TestRollingTopics(t *testing.T) {
 	old, current := startWithRelease(t)
 	cluster := old.StartCluster(t, 3, "--cluster-timeout", "10s")
 	drivers := []*testbed.Driver{current.StartGo(t), current.StartJS(t), old.StartGo(t), old.StartJS(t)}
 	owner := cluster.Owner()
 	var roamers []*roamer
+	isUpgraded := make([]bool, len(cluster.Nodes))
 	for stage := 1; stage <= len(cluster.Nodes); stage++ {
 		upgraded := (owner + stage) % len(cluster.Nodes)
 		node := cluster.Nodes[upgraded]
 		check(t, node.Stop(syscall.SIGTERM, testbed.Timeout))
 		node.Use(current)
 		check(t, node.Start())
+		isUpgraded[upgraded] = true
 
 		publisher := drivers[0].Connect(t, control.Options{URL: node.URL()})
 		publish := func(body string) {
 			delivered(t, publisher.Call(control.Call{Kind: "publish", To: "topic:///news.today", Body: body}))
 		}
 		for i := range len(cluster.Nodes) * len(drivers) {
-			r := &roamer{node: i % len(cluster.Nodes)}
+			driver := drivers[i%len(drivers)]
+			r := &roamer{node: i % len(cluster.Nodes), picky: strings.HasPrefix(driver.Name, current.Name)}
+			r.chooseNext(isUpgraded)
 			r.router = testbed.StartRouter(t, cluster.Nodes[r.node].URL())
-			r.Runtime = drivers[i%len(drivers)].Connect(t, control.Options{URL: r.router.URL})
+			r.Runtime = driver.Connect(t, control.Options{URL: r.router.URL})
 			r.Do("consume", "topic:///news.#")
 			roamers = append(roamers, r)
 		}
@@ -55,7 +62,7 @@ func TestRollingTopics(t *testing.T) {
 			bodies = append(bodies, fmt.Sprint(stage, ".", i))
 			publish(bodies[i])
 			if i < len(roamers) {
-				roamers[i].moveOn(cluster)
+				roamers[i].moveOn(cluster, isUpgraded)
 			}
 		}
 		for _, r := range roamers {
@@ -68,8 +75,15 @@ func TestRollingTopics(t *testing.T) {
 	}
 }
 
-func (r *roamer) moveOn(cluster *testbed.Cluster) {
-	r.node = (r.node + 1) % len(cluster.Nodes)
+func (r *roamer) chooseNext(isUpgraded []bool) {
+	r.node = (r.node + 1) % len(isUpgraded)
+	if r.picky && !isUpgraded[r.node] {
+		r.chooseNext(isUpgraded)
+	}
+}
+
+func (r *roamer) moveOn(cluster *testbed.Cluster, isUpgraded []bool) {
+	r.chooseNext(isUpgraded)
 	r.router.PointAt(cluster.Nodes[r.node].URL())
 	r.router.Cut()
 }

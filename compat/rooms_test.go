@@ -5,8 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/hyroute/hyroute/internal/testbed"
 )
 
 const jwtConfig = "auth: {jwt: {secret: a secret that only these tests use}}\n"
@@ -17,7 +15,7 @@ func configFile(t *testing.T, text string) string {
 	return file
 }
 
-// TestRooms mixes versions in rooms and streams, on both nodes, with tokens that the release signed.
+// TestRooms mixes versions in rooms and streams, with tokens that the release signed.
 func TestRooms(t *testing.T) {
 	release, current := startWithRelease(t)
 	config := configFile(t, jwtConfig)
@@ -25,28 +23,22 @@ func TestRooms(t *testing.T) {
 		return strings.TrimSpace(run(t, release.Root, release.Path("bin/hyroute"),
 			"token", "--config", config, "--user", user, "--send", "#", "--consume", "#"))
 	}
-	for _, build := range []testbed.Build{release, current} {
-		n := build.StartNode(t, "--config", config)
-		run(t, current.Root, "node", "compat/rooms.mjs", release.Path("web/dist"), n.URL(), token("alice"), token("bob"))
-	}
+	n := current.StartNode(t, "--config", config)
+	run(t, current.Root, "node", "compat/rooms.mjs", release.Path("web/dist"), n.URL(), token("alice"), token("bob"))
 }
 
-// TestSecretRooms mixes versions in a room with a secret and in its log, on both nodes.
+// TestSecretRooms mixes versions in a room with a secret and in its log.
 func TestSecretRooms(t *testing.T) {
 	release, current := startWithRelease(t)
 	config := configFile(t, "roomLogs: [{match: '#', maxBytes: 64KiB}]\n")
-	for _, build := range []testbed.Build{release, current} {
-		n := build.StartNode(t, "--config", config)
-		run(t, current.Root, "node", "compat/secret-rooms.mjs", release.Path("web/dist"), n.URL())
-	}
+	n := current.StartNode(t, "--config", config)
+	run(t, current.Root, "node", "compat/secret-rooms.mjs", release.Path("web/dist"), n.URL())
 }
 
-// TestUnorderedValues sends them to a released member, on both nodes.
+// TestUnorderedValues sends them to a released member.
 func TestUnorderedValues(t *testing.T) {
 	release, current := startWithRelease(t)
-	for _, build := range []testbed.Build{release, current} {
-		run(t, current.Root, "node", "compat/unordered.mjs", release.Path("web/dist"), build.StartNode(t).URL())
-	}
+	run(t, current.Root, "node", "compat/unordered.mjs", release.Path("web/dist"), current.StartNode(t).URL())
 }
 
 // TestRoomRights has released members meet read-only and removed ones.

@@ -14,7 +14,7 @@ import (
 // TestFileWithARelease checks that a file which could be resumed goes whole to and from a release.
 func TestFileWithARelease(t *testing.T) {
 	release, current := startWithRelease(t)
-	node, file := release.StartNode(t).URL(), filepath.Join(t.TempDir(), "a.bin")
+	node, file := current.StartNode(t).URL(), filepath.Join(t.TempDir(), "a.bin")
 	content := make([]byte, 1<<20)
 	rand.NewChaCha8([32]byte{}).Read(content)
 	check(t, os.WriteFile(file, content, 0o600))

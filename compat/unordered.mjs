@@ -1,4 +1,4 @@
-// A released member gets a current one's unordered values on either node.
+// A released member gets a current one's unordered values.
 // Usage: node unordered.mjs RELEASE_DIST NODE_URL
 import assert from "node:assert/strict";
 import { after, test } from "node:test";

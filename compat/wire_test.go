@@ -10,31 +10,26 @@ import (
 	"github.com/hyroute/hyroute/internal/testbed/control"
 )
 
-// TestWire has every client talk to every other, in both versions and languages, through both nodes.
+// TestWire has every client talk to every other, in both versions and languages. The node is upgraded first.
 func TestWire(t *testing.T) {
 	release, current := startWithRelease(t)
 	drivers := []*testbed.Driver{release.StartGo(t), release.StartJS(t), current.StartGo(t), current.StartJS(t)}
-	for _, build := range []testbed.Build{release, current} {
-		node := build.StartNode(t).URL()
-		for _, from := range drivers {
-			for _, to := range drivers {
-				if !strings.Contains(from.Name+to.Name+build.Name, current.Name) {
-					continue // nothing in this pairing can change
+	node := current.StartNode(t).URL()
+	for _, from := range drivers {
+		for _, to := range drivers {
+			t.Run(from.Name+" to "+to.Name, func(t *testing.T) {
+				options := control.Options{URL: node, Direct: from.Language == "go" && to.Language == "go"}
+				receiver := to.Connect(t, options).Listen()
+				options.Name = testbed.Unique("sender")
+				sender := from.Connect(t, options)
+				exchangeMessages(t, sender, receiver)
+				passBlockedEndpoint(t, sender, receiver)
+				useDestinations(t, sender, receiver)
+				if options.Direct {
+					goDirect(t, sender, receiver)
 				}
-				t.Run(fmt.Sprintf("%s to %s via %s", from.Name, to.Name, build.Name), func(t *testing.T) {
-					options := control.Options{URL: node, Direct: from.Language == "go" && to.Language == "go"}
-					receiver := to.Connect(t, options).Listen()
-					options.Name = testbed.Unique("sender")
-					sender := from.Connect(t, options)
-					exchangeMessages(t, sender, receiver)
-					passBlockedEndpoint(t, sender, receiver)
-					useDestinations(t, sender, receiver)
-					if options.Direct {
-						goDirect(t, sender, receiver)
-					}
-					expectNoLoss(t, sender, receiver)
-				})
-			}
+				expectNoLoss(t, sender, receiver)
+			})
 		}
 	}
 }

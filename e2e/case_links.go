@@ -70,10 +70,18 @@ func init() {
 	add("five-external", linkCut{config: external, drops: twoLinks})
 	add("five-takeover", linkCut{config: external, drops: twoLinks, takeover: true})
 	add("five-pinned", linkCut{config: pinned, drops: twoLinks})
-	for i, old := range [][]int{{1}, {2}, {1, 2}} {
-		name := []string{"mixed-old-end", "mixed-old-middle", "mixed-two-old"}[i]
-		add(name, linkCut{old: old, drops: bothWays(0, 1)})
+	add("mixed-old-end", linkCut{old: []int{1}, drops: bothWays(0, 1)})
+	add("mixed-old-middle", linkCut{old: []int{2}, drops: bothWays(0, 1)})
+}
+
+// current returns the machines that this build's clients can use.
+func (c linkCut) current(all cluster.Machines) (current cluster.Machines) {
+	for i, m := range all {
+		if !slices.Contains(c.old, i) {
+			current = append(current, m)
+		}
 	}
+	return current
 }
 
 // run cuts links in a new cluster, under traffic of every kind.
@@ -111,7 +119,7 @@ func (c linkCut) run(ctx context.Context, t *trial) error {
 	}
 	clients := &cluster.Clients{Log: cluster.NewLog(t.begun)}
 	defer clients.Close()
-	if err := clients.Start(ctx, machines, 21); err != nil { // so that each node has a queue's producer
+	if err := clients.Start(ctx, c.current(machines), 21); err != nil { // so that each node has a queue's producer
 		return err
 	}
 	rooms, err := clients.StartRooms(ctx, len(machines))

@@ -9,11 +9,12 @@ import { check, partsByStage, partsOf, write } from "./content/index.mjs";
 import { configOf, listenerFlags, littleMemory, poll, Site } from "./content/site.mjs";
 import { keyIdOf } from "./data.mjs";
 
-export const concurrency = 2;
+export const concurrency = 3;
+export const costly = true;
 
 const names = ["a", "b", "c"];
 const lastingParts = (version) => partsOf(version).filter(({ expires }) => !expires);
-const markOf = (folder) => join(folder, "c/damaged/incomplete");
+const marksIn = (folder) => names.map((name) => join(folder, name, "damaged/incomplete")).filter(existsSync);
 
 /** Prepares the members. They know each other by name, so their ports may differ from run to run. */
 async function members(build, { version, folder }, config) {
@@ -44,40 +45,42 @@ export async function record(build, fixture) {
     const owner = await start(nodes);
     await write(new Site(build, owner, fixture), first);
     await poll(async () => (await owner.metric("room_logs_offloaded")) > 0);
-    await killAll(nodes);
+    await Promise.all(nodes.map((node) => node.stop())); // which makes Raft snapshots
   }
   const nodes = await members(build, fixture);
   const owner = await start(nodes);
   await write(new Site(build, owner, fixture), rest);
   fixture.facts.keyId = await keyIdOf(owner);
   await killAll(nodes);
-  if (fixture.version.isAtLeast("0.6.0")) await leaveIncompleteCopy(nodes, fixture.folder);
+  if (fixture.version.isAtLeast("0.6.0")) await leaveIncompleteCopy(nodes, fixture);
 }
 
-/** Damages the third member's journal, and starts it beside only one other. It then notes that its copy is incomplete. */
-async function leaveIncompleteCopy([a, , c], folder) {
-  const files = readdirSync(join(folder, "c"), { recursive: true });
-  const block = join(
-    folder,
-    "c",
-    files.find((name) => /_journal\/msgs\/\d+\.blk$/.test(name)),
-  );
-  const bytes = readFileSync(block);
-  bytes[bytes.length >> 1] ^= 1;
-  writeFileSync(block, bytes);
-  for (const node of [a, c]) node.start().catch(() => undefined); // it may be killed before it is ready
-  await poll(() => existsSync(markOf(folder)));
-  await killAll([a, c]);
+/** @param {string} data a member's folder */
+function damageJournal(data) {
+  const block = readdirSync(data, { recursive: true }).find((name) => /_journal\/msgs\/\d+\.blk$/.test(name));
+  const bytes = readFileSync(join(data, block));
+  bytes[bytes.length >> 3] ^= 1; // before the snapshot, so that Raft's log cannot restore it
+  writeFileSync(join(data, block), bytes);
+}
+
+/** A damaged member marks its copy and starts if its vote is needed. In 0.6.0, that takes a second damaged one. */
+async function leaveIncompleteCopy([a, b, c], { version, folder }) {
+  const [damaged, started] = version.isAtLeast("0.7.0") ? [["c"], [a, c]] : [names.slice(1), [a, b, c]];
+  for (const name of damaged) damageJournal(join(folder, name));
+  for (const node of started) node.start().catch(() => undefined); // it may be killed before it is ready
+  await poll(() => marksIn(folder).length > 0);
+  await killAll(started);
+  for (const mark of marksIn(folder)) writeFileSync(mark, readFileSync(mark, "utf8").replaceAll(`${folder}/`, ""));
 }
 
 /** @param {import("node:test").TestContext} t @param {import("./fixture.mjs").Fixture} fixture */
 export async function open(t, fixture) {
   const { version, folder, facts } = fixture;
-  assert.equal(existsSync(markOf(folder)), version.isAtLeast("0.6.0"));
+  assert.equal(marksIn(folder).length > 0, version.isAtLeast("0.6.0"));
   const nodes = await members(current, fixture, { api: true });
   t.after(() => killAll(nodes));
   const owner = await start(nodes);
   assert.equal(await keyIdOf(owner), facts.keyId);
   await check(t, new Site(current, owner, fixture), lastingParts(version));
-  await poll(() => !existsSync(markOf(folder))); // the member has fetched a whole copy
+  await poll(() => marksIn(folder).length === 0); // the member has fetched a whole copy
 }

@@ -4,6 +4,7 @@ import { execFile } from "node:child_process";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { long } from "../../internal/testbed/tier.mjs";
 import { noteAgeAsClockStep } from "./age.mjs";
 import { current } from "./build.mjs";
 import { check, partsByStage, partsOf, write } from "./content/index.mjs";
@@ -59,7 +60,7 @@ export async function open(t, fixture) {
   };
   await t.test("the folder", (t) => checkFolder(t, copyOf(join(folder, "data"))));
   if (version.isAtLeast("0.3.0")) await t.test("its archive", (t) => checkArchive(t, join(folder, "archive")));
-  await t.test("this build's archive of the folder", async (t) => {
+  await t.test("this build's archive of the folder", version.isAtLeast("0.3.0") ? long : {}, async (t) => {
     const archive = join(newFolder(), "archive");
     await run(current.command, ["export", "--data", join(folder, "data"), archive]);
     await checkArchive(t, archive);

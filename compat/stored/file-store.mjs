@@ -1,10 +1,11 @@
 // The file stores of two programs in Node.js: one has crashed, and the other has closed its runtime.
 import assert from "node:assert/strict";
-import { cpSync } from "node:fs";
+import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate as endOfTask } from "node:timers/promises";
 import { rewindClock } from "./age.mjs";
 import { current } from "./build.mjs";
+import { poll } from "./content/site.mjs";
 import { newFolder } from "./fixture.mjs";
 import { expected, leaveJobs, leaveMessages, resume } from "./pair.mjs";
 
@@ -32,6 +33,8 @@ export async function record(build, { folder, facts }) {
   for (let i = 0; i < bystanders; i++) await (await build.connect(node.url)).send(`${pair[0].address}/side`, i);
   await node.kill();
   await leaveJobs(pair);
+  // Some releases put off a write while nothing leaves the process.
+  await poll(() => stores.every((store) => readFileSync(join(store, "records")).includes("jobs")));
   await copyAsCrashed(stores[0], join(folder, "crashed"));
   facts.recordedAt = Date.now();
   facts.addresses = pair.map((me) => me.address);

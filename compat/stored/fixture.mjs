@@ -1,11 +1,11 @@
 // A fixture is a folder that a release has written, and `facts.json` with what its test must know. It is kept as
-// compat/testdata/VERSION/KIND.tar.gz.
+// compat/testdata/VERSION/KIND.tar.br.
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { gzipSync } from "node:zlib";
+import { brotliCompressSync, brotliDecompressSync, constants } from "node:zlib";
 
 /**
  * @typedef {object} Fixture
@@ -22,7 +22,7 @@ process.on("exit", () => rmSync(scratch, { recursive: true, force: true, maxRetr
 export const newFolder = () => mkdtempSync(join(scratch, "folder-"));
 
 /** @type {(version: string, kind: string) => string} */
-const pathOf = (version, kind) => fileURLToPath(new URL(`../testdata/${version}/${kind}.tar.gz`, import.meta.url));
+const pathOf = (version, kind) => fileURLToPath(new URL(`../testdata/${version}/${kind}.tar.br`, import.meta.url));
 
 /** @param {string} kind @param {Fixture} fixture */
 export function pack(kind, { version, folder, facts }) {
@@ -31,13 +31,15 @@ export function pack(kind, { version, folder, facts }) {
   const tar = execFileSync("tar", ["-c", ...flags, "-C", folder, "."], { maxBuffer: 1 << 28 });
   const path = pathOf(version.name, kind);
   mkdirSync(dirname(path), { recursive: true });
-  writeFileSync(path, gzipSync(tar, { level: 9 }));
+  // The window spans the three copies of a cluster.
+  const params = { [constants.BROTLI_PARAM_LGWIN]: 24, [constants.BROTLI_PARAM_QUALITY]: 9 };
+  writeFileSync(path, brotliCompressSync(tar, { params }));
 }
 
 /** @param {string} kind @param {import("./build.mjs").Version} version @returns {Fixture} */
-export function unpack(kind, version) {
-  const folder = newFolder();
+export function unpack(kind, version, folder = newFolder()) {
+  const input = brotliDecompressSync(readFileSync(pathOf(version.name, kind)));
   // Files are dated now, since partial files expire by their time of change.
-  execFileSync("tar", ["-xzm", "-f", pathOf(version.name, kind), "-C", folder]);
+  execFileSync("tar", ["-xmf", "-", "-C", folder], { input });
   return { version, folder, facts: JSON.parse(readFileSync(join(folder, "facts.json"), "utf8")) };
 }

@@ -35,8 +35,13 @@ export async function leaveMessages(pair) {
   await Promise.all(overtaken);
 }
 
+/** @type {(me: Runtime) => Promise<void>} */
+const whenOffline = (me) =>
+  new Promise((done) => me.on("status", ({ kind, status }) => kind === "node" && status !== "live" && done()));
+
 /** Leaves a send to a queue, in the release's form of that request. The node must be down. @param {Runtime[]} pair */
 export async function leaveJobs(pair) {
+  await Promise.all(pair.map(whenOffline)); // or the send would be bound to the service of the dead node
   for (const me of pair) {
     me.queue("jobs")
       .send(me.address, { headers: { region: "eu" } })

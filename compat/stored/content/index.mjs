@@ -9,7 +9,7 @@ import * as queues from "./queues.mjs";
  * One kind of content.
  * @typedef {object} Part
  * @property {string} since The first release that stores it.
- * @property {string} [until] The last release that can be brought to store it.
+ * @property {string} [until] The last release whose fixtures have it.
  * @property {boolean} [expires] A cluster's fixture has no such part, because nothing hides the time from a cluster.
  * @property {boolean} [offloads] It is written first, to a node with little memory.
  * @property {(site: import("./site.mjs").Site) => Promise<unknown>} write

@@ -92,7 +92,9 @@ export const secretLogWithHole = {
     await log.append("b");
   },
   async check(site) {
-    assert.equal(await shown(await openLog(await site.connect("reader"), "small", secret)), "a b current");
+    const log = await openLog(await site.connect("reader"), "small", secret);
+    assert.equal(await shown(log), "a b current");
+    assert.equal(await shown(log, { last: 1, before: (await read(log, { last: 1 }))[0] }), "a");
     assert.equal(await shownInGo(site, "small"), "a b");
   },
 };
@@ -177,7 +179,7 @@ export const erasedEntries = {
 /** A reader of 0.5.0 knows nothing of erasures, so the node gave it positions that skip them. @type {Part} */
 export const shiftedPosition = {
   since: "0.6.0",
-  until: "0.9.0",
+  until: "0.6.0",
   async write(site) {
     const log = await openLog(await site.connect("writer"), "shifted");
     await appendAll(log, lines);
@@ -195,16 +197,23 @@ export const shiftedPosition = {
 /** A reader of 0.3.0 passed on the marks in a later reader's position without updating them. @type {Part} */
 export const positionWithStaleMarks = {
   since: "0.4.0",
-  until: "0.9.0",
+  until: "0.4.0",
   async write(site) {
-    const log = await openLog(await site.connect("writer"), "stale", secret);
-    await appendAll(log, lines);
-    const old = await openLog(await site.connect("reader", new Version("0.3.0").build()), "stale", secret);
-    const items = await read(old, { after: (await read(log))[1].position });
-    site.facts.stale = items.find(({ value }) => value === "d").position;
+    const [writer, reader] = [await site.connect("writer"), await site.connect("reader", new Version("0.3.0").build())];
+    const readToD = async (room) => {
+      const [log, old] = [await openLog(writer, room, secret), await openLog(reader, room, secret)];
+      await appendAll(log, lines);
+      const items = await read(old, { after: (await read(log))[1].position });
+      return { old, position: items.find(({ value }) => value === "d").position };
+    };
+    site.facts.stale = (await readToD("stale")).position;
+    const { old, position } = await readToD("stale.compacted");
+    assert.equal(await old.snapshot(position, "abcd"), true);
   },
   async check(site) {
-    const log = await openLog(await site.connect("reader"), "stale", secret);
-    assert.equal(await shown(log, { after: site.facts.stale }), "e f current");
+    const me = await site.connect("reader");
+    assert.equal(await shown(await openLog(me, "stale", secret), { after: site.facts.stale }), "e f current");
+    assert.equal(await shown(await openLog(me, "stale.compacted", secret)), "abcd e f current");
+    assert.equal(await shownInGo(site, "stale.compacted"), "abcd e f");
   },
 };

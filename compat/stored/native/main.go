@@ -63,6 +63,20 @@ func (e *end) await(call func()) {
 	e.flush()
 }
 
+// watchNode returns a channel that is closed when the end has lost its node.
+func (e *end) watchNode() <-chan struct{} {
+	lost, events := make(chan struct{}), e.Events(ctx)
+	go func() {
+		defer close(lost)
+		for event := range events {
+			if change, ok := event.(host.NodeChanged); ok && change.Status == "disconnected" {
+				return
+			}
+		}
+	}()
+	return lost
+}
+
 func (e *end) leaveMessages(peer *end) {
 	for n := range 20 {
 		text := fmt.Sprint(n)
@@ -89,10 +103,13 @@ func main() {
 	closed.leaveMessages(crashed)
 	closed.post(crashed.side, "in hand")
 	<-crashed.inHand
+	crashedLost, closedLost := crashed.watchNode(), closed.watchNode()
 	fmt.Println("pending", crashed.Address(), closed.Address())
 
 	_, err := io.Copy(io.Discard, os.Stdin)
 	check(err)
+	<-crashedLost // or a send would be bound to the service of the dead node
+	<-closedLost
 	for _, e := range []*end{crashed, closed} {
 		e.await(func() {
 			e.Queue("jobs").Send(ctx, e.Address(), host.Properties{Headers: map[string]string{"region": "eu"}})

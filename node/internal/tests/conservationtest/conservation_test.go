@@ -29,7 +29,7 @@ import (
 
 var (
 	binary   = flag.String("hyroute", "", "the absolute path of a hyroute command to test in place of this source")
-	released = flag.String("released", "", "the absolute path of a release's command, for half of the subscribers' nodes")
+	released = flag.String("released", "", "the absolute path of a release's command, for some members of a cluster")
 	patience = flag.Duration("patience", timeouts.Long, "how long a message may be missing before it counts as lost")
 	shrink   = flag.Bool("shrink", false, "look for fewer steps with which a seed fails alone")
 )

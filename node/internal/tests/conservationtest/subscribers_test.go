@@ -61,11 +61,13 @@ func startPeers(t *testing.T, size int, random *rand.Rand) (d domain, peerURL st
 	peerURL = "ws://" + listen + "/ws"
 	config := fmt.Sprintf("{addressSettings: [{match: '#', maxMessages: %d}], peers: {peer.localhost: {url: %q}}}",
 		subscriptionLimit, peerURL)
+	isFirst := true // the publisher and the peer use it, and need a current node
 	d = startDomain(t, size, config, func(n *testbed.Node) {
 		n.Args[slices.Index(n.Args, "--listen")+1] = ports.Reserve(t, 1)[0]
-		if *released != "" && random.IntN(2) == 0 {
+		if *released != "" && !isFirst && random.IntN(3) > 0 {
 			n.Args[0] = *released
 		}
+		isFirst = false
 	})
 	settings := &destinations.Config{Peers: map[string]destinations.Peer{"localhost": {URL: d.Nodes[0].URL()}}}
 	t.Cleanup(must(server.Start(server.Config{Domain: "peer.localhost", Listen: listen, Settings: settings})).Close)
@@ -76,9 +78,10 @@ func playSubscribers(t *testing.T, size, first, end int) {
 	d, peerURL := startPeers(t, size, rand.New(rand.NewPCG(uint64(first), 1)))
 	publisher := must(host.Connect(t.Context(), d.Nodes[0].URL(), host.Options{NoDirect: true}))
 	defer publisher.Close()
+	current := slices.DeleteFunc(slices.Clone(d.Nodes), func(n *testbed.Node) bool { return n.Args[0] == *released })
 	var all []*subscriber
 	for seed := first; seed < end; seed++ {
-		s := &subscriber{t: t, publisher: publisher, url: d.Nodes[seed/3%size].URL()}
+		s := &subscriber{t: t, publisher: publisher, url: current[seed/3%len(current)].URL()}
 		s.Rand, s.prefix = rand.New(rand.NewPCG(uint64(seed), 0)), fmt.Sprint("s", seed)
 		s.topic = s.prefix + pick(&s.run, ".news", ".*", ".#")
 		s.selector = pick(&s.run, "", "wanted = true")
