@@ -22,6 +22,7 @@ type nativeFacts struct {
 	RecordedAt int64    // Unix time in ms
 	Addresses  []string // of the stores crashed and closed
 	KeyRuntime string   // the runtime URL of key.pem
+	HasStalled bool     // there are also the stores of stored/stalled
 }
 
 // unpackNative copies a release's fixture to a new folder.
@@ -99,6 +100,9 @@ func TestNativeFixtures(t *testing.T) {
 			dir, facts := unpackNative(t, version)
 			synctest.Test(t, func(t *testing.T) {
 				time.Sleep(time.Until(time.UnixMilli(facts.RecordedAt).Add(time.Second))) // on the bubble's clock
+				if facts.HasStalled {
+					resumeStalled(t, dir)
+				}
 				resumeNative(t, dir, facts)
 			})
 		})
@@ -145,6 +149,26 @@ func resumeNative(t *testing.T, dir string, facts nativeFacts) {
 	if url := n.Connect(host.Options{Key: key}).URL(); url != facts.KeyRuntime {
 		t.Errorf("the key file gives %s, want %s", url, facts.KeyRuntime)
 	}
+}
+
+// resumeStalled continues two runtimes that have crashed with frames in flight.
+func resumeStalled(t *testing.T, dir string) {
+	n := bubble.Start(t, server.Config{Domain: "localhost"})
+	var seen inbox
+	pair := []*host.Runtime{seen.resume(t, n, dir+"/stalled-0"), seen.resume(t, n, dir+"/stalled-1")}
+	var want []string
+	for i := range 20 {
+		want = append(want, fmt.Sprint(i))
+	}
+	for _, r := range pair {
+		for _, message := range r.Restored() {
+			_, err := message.Result()
+			check(t, err)
+		}
+	}
+	seen.expect(t, "stalled-0", want...)
+	seen.expect(t, "stalled-1", want...)
+	seen.expect(t, "losses")
 }
 
 // expectRestored checks that the application learns of each pending message to a peer, and of its outcome.
