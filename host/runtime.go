@@ -157,7 +157,7 @@ func findDomain(
 		return socket, socket.Domain(), nil, nil
 	case ctx.Err() != nil:
 		return nil, "", nil, contextError(ctx)
-	case errors.Is(err, stubs.ErrUnsupportedNode):
+	case errors.Is(err, stubs.ErrUnsupportedNode), errors.Is(err, stubs.ErrOldNode):
 		return nil, "", nil, &Error{Code: NoMessageNode, Err: err}
 	case o.Domain != "":
 		return nil, o.Domain, err, nil

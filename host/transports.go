@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/hyroute/hyroute/internal/protocol"
 	"github.com/hyroute/hyroute/p2p"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/engine"
@@ -253,6 +254,9 @@ func (t *transports) deployNode(e *engine.DeployNodeStub) {
 		URL: t.loop.runtime.nodeURL(e.Domain), Domain: e.Domain, Runtime: t.loop.runtime.url,
 		Key: o.Key, Dial: o.Dial, Sink: t.sink(e.Stub),
 		Encrypt: o.Encryption != EncryptionOff, RequiresEncryption: t.trust.requires, MayOwn: t.trust.mayOwn,
+	}
+	if o.Internal.Node != nil { // of two peer nodes, one must be upgraded first
+		config.OldestProtocol = protocol.Oldest
 	}
 	var first *stubs.Socket
 	if own {

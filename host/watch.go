@@ -104,6 +104,8 @@ type watchers struct {
 	first  chan Event // buffers the events since Connect for the first reader
 	closed bool
 	warned sync.Map // the keys of warnOnce
+
+	oldPeer sync.Once // any peer can claim to be outdated, as often as it likes
 }
 
 // notify sends an event to all readers. It never blocks: a reader whose buffer is full misses the event.

@@ -168,7 +168,8 @@ func (sc *sessionControl) open(e *message.Envelope) *refusal.Error {
 	}
 	c.progress.enable(body.Announce, body.Marks)
 	signed := body.Key != "" || body.Signature != ""
-	if signed && c.usesFrames && body.protocol() < protocol.Oldest { // other clients speak reTHINK's protocol
+	// Other clients speak reTHINK's protocol, which has no number.
+	if signed && c.usesFrames && protocol.Claimed(body.Protocol, body.Recheck) < protocol.Oldest {
 		return errOldClient
 	}
 	sc.awaitTurn()

@@ -11,20 +11,11 @@ import (
 
 var errOldClient = &refusal.Error{Code: 400, Name: "old-client", Desc: protocol.OldClient}
 
-// protocol returns the protocol that an open claims. Releases 0.7.0 to 0.9.0 send the same open, without a number, so
-// the two older ones are found only by their first session with a service. protocol(1)
-func (b *openBody) protocol() int {
-	if b.Protocol == 0 && b.Recheck {
-		return 1
-	}
-	return b.Protocol
-}
-
 // RefuseOutdated ends the session of a runtime, at any node of the cluster, that a service has found to be too old.
 // The client learns the cause when it tries to resume. RefuseOutdated does not block. protocol(1)
 func (n *Node) RefuseOutdated(runtime address.Address) {
 	if _, _, remote := n.routes.locate(runtime); remote.connected() {
-		n.mesh.Broadcast(mesh.Outdated, []byte(runtime.String()))
+		remote.peer.Send(mesh.Outdated, []byte(runtime.String())) // if this is refused, the next hello repeats it
 	} else {
 		n.refuseHere(runtime)
 	}

@@ -27,9 +27,9 @@ func nextURLs(list string, last *Socket) []string {
 
 // dialAny returns the first socket that completes the handshake. It dials the URLs in order, and starts the next one
 // when an attempt fails or after dialStagger.
-func dialAny(ctx context.Context, urls []string, dial DialFunc) (*Socket, error) {
+func dialAny(ctx context.Context, urls []string, dial DialFunc, oldest int) (*Socket, error) {
 	if len(urls) == 1 {
-		return dialOne(ctx, urls[0], dial)
+		return dialOne(ctx, urls[0], dial, oldest)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -41,7 +41,7 @@ func dialAny(ctx context.Context, urls []string, dial DialFunc) (*Socket, error)
 		if i := started; winner == nil && i < len(urls) {
 			started, stagger = i+1, time.After(dialStagger)
 			go func() {
-				s, err := dialOne(ctx, urls[i], dial)
+				s, err := dialOne(ctx, urls[i], dial, oldest)
 				errs[i] = err
 				sockets <- s
 			}()

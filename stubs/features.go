@@ -5,6 +5,7 @@ import "github.com/hyroute/hyroute/runtime/address"
 // nodeFeatures is what a node says of itself in its handshake. web/src/transport/node-features.ts has the same list.
 type nodeFeatures struct {
 	Protocol int
+	Recheck  bool   // protocol(1)
 	Marks    bool   // it measures the socket, which it does unless that is within its process
 	Run      string // identifies its process
 

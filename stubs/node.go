@@ -1,6 +1,7 @@
 package stubs
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -30,6 +31,9 @@ type NodeConfig struct {
 	Key     *identity.Key   // the key that Runtime is derived from
 	Dial    DialFunc        // nil means the system's dialer
 	Sink    func(Event)     // receives all events; see Event for the rules
+
+	// OldestProtocol is the lowest protocol that the node may have. 0 means that of this build.
+	OldestProtocol int
 
 	// Token is the login token, if any. TokenFunc replaces it and is called for every connection and refresh.
 	Token     string
@@ -244,7 +248,7 @@ func (n *Node) connect(ctx context.Context) Changed {
 		return Changed{Status: Disconnected, Reason: "unauthorized", Err: err}
 	}
 	if s == nil {
-		if s, err = dialAny(ctx, n.urls, n.config.Dial); err != nil {
+		if s, err = n.dial(ctx); err != nil {
 			return dialFailed(err)
 		}
 	}
@@ -258,10 +262,16 @@ func (n *Node) connect(ctx context.Context) Changed {
 	return l.run(ctx)
 }
 
+func (n *Node) dial(ctx context.Context) (*Socket, error) {
+	return dialAny(ctx, n.urls, n.config.Dial, cmp.Or(n.config.OldestProtocol, protocol.Number))
+}
+
 func dialFailed(err error) Changed {
 	switch {
 	case errors.Is(err, ErrUnsupportedNode):
 		return Changed{Status: Failed, Reason: "unsupported-node", Err: err}
+	case errors.Is(err, ErrOldNode):
+		return Changed{Status: Disconnected, Reason: "refused", Err: err}
 	case errors.Is(err, context.DeadlineExceeded):
 		return Changed{Status: Disconnected, Reason: "timed-out", Err: err}
 	}

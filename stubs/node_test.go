@@ -204,7 +204,7 @@ func TestAttemptsThatFail(t *testing.T) {
 		"older node": {func(p *peer) {
 			p.say(0, message.Handshake, "mn:/session", "mn:/client", `{"nonce":"`+p.nonce+`","domain":"a.example","recheck":true}`)
 			p.drain()
-		}, Subprotocol, Changed{Status: Failed, Reason: "unsupported-node"}},
+		}, Subprotocol, Changed{Status: Disconnected, Reason: "refused"}},
 		"no handshake": {func(p *peer) { p.say(1, message.Ping, "mn:/session", "mn:/client", ""); p.drain() }, Subprotocol, Changed{Status: Disconnected, Reason: "unreachable"}},
 		"no JSON": {func(p *peer) {
 			p.conn.Write(context.Background(), websocket.MessageText, []byte("{"))

@@ -147,7 +147,6 @@ func (p *probe) due() time.Duration {
 // answered handles data from the node. tick is when this goroutine should have run at the latest.
 func (p *probe) answered(tick time.Duration) {
 	d := p.watchdog
-	// The JSON messages that were sent before the probe have probably arrived too.
 	if !p.paused && d.now() < tick+redialPause {
 		d.learn(d.now() - p.began)
 	}

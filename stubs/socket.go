@@ -33,8 +33,11 @@ const attemptTime = 15 * time.Second
 // maxDomain limits the length of the domain in a node's handshake.
 const maxDomain = 256
 
-// ErrUnsupportedNode means that a WebSocket server answered, but is no node or too old a one.
+// ErrUnsupportedNode means that a WebSocket server answered, but is no node.
 var ErrUnsupportedNode = errors.New("unsupported node")
+
+// ErrOldNode means that a node has an older protocol than this client. An attempt may succeed after its upgrade.
+var ErrOldNode = errors.New("is older than this client; upgrade the node first")
 
 // Socket is a WebSocket on which the node's handshake message has arrived.
 type Socket struct {
@@ -54,10 +57,11 @@ type Socket struct {
 // several URLs joined by commas, and the first to answer is used. A nil dial means the system's dialer. If the error is
 // ErrUnsupportedNode, retrying will not help.
 func Dial(ctx context.Context, node string, dial DialFunc) (*Socket, error) {
-	return dialAny(ctx, strings.Split(node, ","), dial)
+	return dialAny(ctx, strings.Split(node, ","), dial, protocol.Number)
 }
 
-func dialOne(ctx context.Context, node string, dial DialFunc) (*Socket, error) {
+// dialOne refuses a node whose protocol is below oldest.
+func dialOne(ctx context.Context, node string, dial DialFunc, oldest int) (*Socket, error) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTime)
 	defer cancel()
 	if dial == nil {
@@ -85,9 +89,9 @@ func dialOne(ctx context.Context, node string, dial DialFunc) (*Socket, error) {
 		s.Close()
 		return nil, fmt.Errorf("stubs: handshake of %s: %w", node, err)
 	}
-	if s.node.Protocol < protocol.Number {
+	if protocol.Claimed(s.node.Protocol, s.node.Recheck) < oldest {
 		s.Close()
-		return nil, fmt.Errorf("%w: %s", ErrUnsupportedNode, protocol.OldNode(node))
+		return nil, fmt.Errorf("the node at %s %w", node, ErrOldNode)
 	}
 	return s, nil
 }

@@ -5,12 +5,11 @@
 // delete what has a comment with that number, such as protocol(1).
 package protocol
 
-import "fmt"
-
 const (
 	// Number is the protocol of this build. A client refuses a node with a lower one.
 	Number = 2
-	// Oldest is the lowest protocol of the clients and members that a node serves. Release 0.9.0 has protocol 1.
+	// Oldest is the lowest protocol of the clients, members and peer nodes that a node works with.
+	// Release 0.9.0 has protocol 1.
 	Oldest = 1
 
 	oldestRelease = "0.9.0"
@@ -28,8 +27,11 @@ func OldPeer(runtime string) string {
 	return "refusing " + runtime + ", which is older than hyroute " + oldestRelease + "; upgrade that program"
 }
 
-// OldNode explains why a client refuses the node at a URL.
-func OldNode(url string) string {
-	return fmt.Sprintf("the node at %s is older than this client, which needs protocol %d; upgrade the node first",
-		url, Number)
+// Claimed returns the protocol of a handshake or an open, from its members. Releases 0.7.0 to 0.9.0 send no number and
+// look the same, so the two older ones are found only by the hello of a session. protocol(1)
+func Claimed(number int, recheck bool) int {
+	if number == 0 && recheck {
+		return 1
+	}
+	return number
 }

@@ -78,7 +78,7 @@ func (c Client) Append(ctx context.Context, room string, number int, entry strin
 
 // Read returns a log's snapshot, if it has one, and its entries. A snapshot must have only one part.
 func (c Client) Read(ctx context.Context, room string) (items []string, _ error) {
-	for q := (roomwire.LogRequest{Do: roomwire.LogRead, Room: room}); ; {
+	for q := (roomwire.LogRequest{Do: roomwire.LogRead, Room: room, Version: roomwire.LogVersion}); ; {
 		a, payload, err := c.Ask(ctx, q, nil)
 		if err != nil {
 			return nil, err
@@ -86,11 +86,13 @@ func (c Client) Read(ctx context.Context, room string) (items []string, _ error)
 		if q.LogPosition = a.LogPosition; a.Snapshot != 0 {
 			items, payload = []string{string(payload)}, nil
 		}
-		batches, err := roomwire.ReadLogBatches(payload)
-		for _, b := range batches {
-			for ; len(b.Body) > 0; b, q.Index = b.Skip(1), q.Index+1 {
-				entry, _, _ := roomwire.CutSized(b.Body)
-				items = append(items, string(entry))
+		records, err := roomwire.ReadLogRecords(payload)
+		for _, x := range records {
+			q.Index += x.Skipped
+			for b := x.LogBatch; len(b.Body) > 0; b, q.Index = b.Skip(1), q.Index+1 {
+				if entry, _, _ := roomwire.CutSized(b.Body); x.Kind == roomwire.RecordEntries {
+					items = append(items, string(entry))
+				}
 			}
 		}
 		if err != nil || q.Index >= a.End {

@@ -134,8 +134,8 @@ func (c *Cluster) update(change func(*status)) {
 	c.table.Set(statusKey, string(text))
 }
 
-// statuses returns the status of each node, with this node's under the key nil. all is false if some node runs a
-// version that publishes no status. pending is true while a peer has neither sent a status nor finished syncing.
+// statuses returns the status of each node, with this node's under the key nil. pending is true while a peer has
+// neither sent a status nor finished syncing.
 func (c *Cluster) statuses() (nodes map[*mesh.Peer]status, pending bool) {
 	c.mu.Lock()
 	nodes = map[*mesh.Peer]status{nil: c.status}

@@ -73,7 +73,7 @@ func (n *node) attach(s *socket) (resumed bool) {
 	resumed = s.token && n.remembers[url]
 	if old := n.attached[url]; old != nil && old != s {
 		if resumed && old.stub == s.stub {
-			delete(n.attached, url) // nodes up to 0.2.0 do not tell peers that a runtime changed its socket
+			delete(n.attached, url) // the peers are not told of the new socket, as if that notice were lost
 		}
 		if old.body != s.body {
 			old.body.putOut = true

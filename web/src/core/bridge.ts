@@ -43,6 +43,7 @@ export class Bridge implements Performer {
   readonly #counters: Counted[] = [];
   #batch!: Batch;
   #closed = false;
+  #warnedOfOldPeer = false;
 
   constructor(options: BridgeOptions) {
     this.#options = options;
@@ -177,6 +178,8 @@ export class Bridge implements Performer {
         return this.#emit("presence", { peer: effect.peer, status: effect.status as "live", reason: effect.reason });
       case "session-reset":
         if (effect.reason === "outdated") {
+          if (this.#warnedOfOldPeer) return;
+          this.#warnedOfOldPeer = true; // any peer can claim to be outdated, as often as it likes
           const text = `refusing ${effect.peer}, which is older than hyroute 0.9.0; upgrade that program`;
           return this.#options.warn({ code: "refused", text });
         }

@@ -39,8 +39,8 @@ async function tryLock(name: string, path: string): Promise<Unlock | undefined> 
   return () => fs.closeSync(file);
 }
 
-// Node.js 20 pads an abstract socket's name with zeros, later versions can, and Bun cannot. So this takes the padded
-// name if it can, and looks for the other form in the system's list.
+// Node.js 20 pads an abstract socket's name with zeros, later versions can, and Bun cannot. So this takes both forms of
+// the name if it can, and looks for the other in the system's list.
 async function lockOnLinux(name: string): Promise<Unlock | undefined> {
   const unlockPadded = await listen(`\0${name}`.padEnd(linuxSocketNameSize, "\0")).catch((cause: SystemError) => {
     if (cause.code !== "EINVAL") throw cause;
@@ -48,7 +48,11 @@ async function lockOnLinux(name: string): Promise<Unlock | undefined> {
   const unlock = unlockPadded || (await listen(`\0${name}`));
   // The list shows a zero as @.
   if (listedSockets().includes(unlockPadded ? ` @${name}\n` : ` @${name}@`)) return void unlock();
-  return unlock;
+  const unlockShort = unlockPadded && (await listen(`\0${name}`).catch(() => undefined));
+  return () => {
+    if (unlockShort) unlockShort();
+    unlock();
+  };
 }
 
 function listedSockets(): string {

@@ -61,7 +61,7 @@ test("one attempt passes a broken and a paused node, and a node that falls silen
   assert.ok(error.message.startsWith(`the connection to ${urls[2]} failed (the node sent nothing for`), error.message);
 });
 
-test("a node without the protocol number is refused for good, with the upgrade step", async (t) => {
+test("a node without the protocol number is refused until it is upgraded, with the upgrade step", async (t) => {
   const url = await serve(t, (socket) => {
     const body = { nonce: "n".repeat(22), domain, recheck: true };
     socket.send(JSON.stringify({ id: 0, type: "handshake", from: "mn:/session", to: "mn:/client", body }));
@@ -74,5 +74,5 @@ test("a node without the protocol number is refused for good, with the upgrade s
   });
   assert.equal(error.code, "no-message-node");
   assert.match(error.message, /is older than this client.*upgrade the node first/);
-  assert.equal(events.at(-1).status, "failed");
+  assert.equal(events.at(-1).status, "disconnected");
 });

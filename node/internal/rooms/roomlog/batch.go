@@ -21,9 +21,6 @@ func (b *batch) byQuota() charges { return split(b.user, b.charge(), b.forOthers
 
 func (b *batch) end() uint64 { return b.start + b.count }
 
-// hides reports whether there is no entry to read at an offset in the batch.
-func (b *batch) hides(offset uint64) bool { return b.notices || b.erased.has(offset) }
-
 // hidden returns the number of offsets at which there is no entry to read.
 func (b *batch) hidden() uint64 {
 	if b.notices {

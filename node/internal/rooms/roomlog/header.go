@@ -16,8 +16,8 @@ type section struct {
 	header, data int
 }
 
-// encodeHeader describes a log without its data. If the log has several sections, the header ends with an outline,
-// which earlier releases ignore. The outline is the list of writers, the log's own fields again, and the sections.
+// encodeHeader describes a log without its data. If the log has several sections, the header ends with an outline.
+// The outline is the list of writers, the log's own fields again, and the sections.
 func encodeHeader(l *log) (header journal.Encoder, outline int) {
 	first := l.end
 	if len(l.batches) > 0 {

@@ -17,7 +17,7 @@ func OpenPosition(o Options, newFolder bool) (*Position, error) {
 	if info, err := os.Stat(path); !newFolder && (os.IsNotExist(err) || err == nil && info.Size() == 0) {
 		cause := "after a crash in the first start"
 		if o.Replicas > 1 {
-			cause += ", or once on a member that was upgraded from 0.2.0"
+			cause += ", or once on a member that was upgraded from 0.2.0" // stored(0.2.0)
 		}
 		o.Logger.Warn("the position file is missing or empty, "+unchecked+" This is normal only "+cause, "file", path)
 	}
