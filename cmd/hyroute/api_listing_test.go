@@ -57,7 +57,7 @@ func TestListingsReadEachKindOfAnswer(t *testing.T) {
 		!strings.Contains(problems, `few\x1b rights`) || !strings.Contains(problems, "incomplete") {
 		t.Error(code, out, problems)
 	}
-	expectExit(t, exitFailed, "too old", "", "connections", node)
+	expectExit(t, exitFailed, "older than this command", "", "connections", node)
 	expectExit(t, exitFailed, "--api or --console", "", "rooms", "members", "a", node)
 }
 

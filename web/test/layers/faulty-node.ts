@@ -195,26 +195,24 @@ export class MemoryLog {
       if (reason) answer({ status: 410, json: { reason, text: reason } });
       else answer({ body: [{ hex: hex(this.#answer(q, payload, change)) }] });
     };
-    // A writer's read has no `marks`.
-    if (q.do === "read" && "marks" in q && this.holdsReads) this.reads.push(respond);
+    if (q.do === "read" && this.holdsReads) this.reads.push(respond);
     else respond();
   }
 
   #answer(q: Fields, payload: Bytes, change: (page: Page) => Page): Bytes {
     const info = { id: this.id, durable: true, maxBytes: 1 << 20, snapshotBytes: 0 };
     const run = this.#runs.length - 1;
-    const version = this.history && 3;
     if (this.history && q.do !== "append") {
       const { records, ...head } = this.#answerFromHistory(q, payload, this.history([...this.entries]));
       const encoded = records.flatMap((record) => [numbers(Number(!!record.erased), 0), encodeEntry(record)]);
-      return encodeRequest({ info, run, version, ...head }, concat(encoded));
+      return encodeRequest({ info, run, ...head }, concat(encoded));
     }
     if (q.do === "read") {
-      const tail = q.tail;
+      const { tail } = q;
       const { index, entries, marks, snapshot } = change(this.#page(q.index ?? 0, tail));
       info.snapshotBytes = snapshot?.data.length ?? 0;
       const head = { info, run, index, end: Math.max(this.entries.length, index + entries.length), marks };
-      const batches = entries.map(encodeEntry);
+      const batches = entries.flatMap((entry) => [numbers(0, 0), encodeEntry(entry)]);
       if (!snapshot) return encodeRequest(head, concat(batches));
       const parts = [snapshot.data, ...(tail ? batches : [])];
       return encodeRequest({ ...head, snapshot: 1, index: snapshot.index }, concat(parts));
@@ -228,7 +226,7 @@ export class MemoryLog {
       for (const list of [this.entries, this.seen.entries]) list.push(entry);
     }
     const position = q.do === "append" && { run, index: this.entries.length };
-    return encodeRequest({ info, version, offset: q.size, ...position }, new Uint8Array());
+    return encodeRequest({ info, offset: q.size, ...position }, new Uint8Array());
   }
 
   #answerFromHistory(q: Fields, payload: Bytes, all: StoredEntry[]): Fields & { records: StoredEntry[] } {

@@ -60,13 +60,9 @@ test("a frozen member knows at once that it has timed out, and returns as the la
   assert.equal(reason, "lost");
 });
 
-test("a timeout in seconds gets a warning, and an unordered value without a key is refused", async (t) => {
+test("a timeout in seconds, and an unordered value without a key, are refused", async (t) => {
   const me = await node.join(t);
-  const warn = t.mock.method(console, "warn", () => {});
-  await me.join("seconds", { timeout: 3 });
-  await me.join("seconds-again", { timeout: 4 });
-  assert.equal(warn.mock.callCount(), 1);
-  assert.match(warn.mock.calls[0].arguments[0], /ignoring the timeout 3.*1000 milliseconds/);
+  await assert.rejects(me.join("seconds", { timeout: 3 }), { code: "bad-option", message: /1000 milliseconds/ });
   const room = await me.join(t.name);
   await assert.rejects(room.broadcast(1, { unordered: true }), { code: "bad-option", message: /latest/ });
 });

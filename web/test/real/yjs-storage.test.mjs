@@ -141,21 +141,6 @@ test("a member without the option gets the stored document, and its edits are st
   }
 });
 
-/** Joins as a provider of 0.4.0 that answers from `doc`, and broadcasts nothing. */
-async function earlierProvider(t, name, doc) {
-  const room = await (await login(t)).join(`${name}.yjs`);
-  const [pull, exchange, answer, whole] = [0, 1, 2, 3];
-  const message = (kind, payload) => Uint8Array.of(kind, whole, ...payload);
-  const earlier = { room, pulls: 0 };
-  room.on("join", (member) => room.send(member, message(pull, Y.encodeStateVector(doc))));
-  room.on("message", async ({ member, value }) => {
-    if (value[0] !== pull && value[0] !== exchange) return;
-    earlier.pulls++;
-    await room.send(member, message(answer, Y.encodeStateAsUpdate(doc, value.subarray(2))));
-  });
-  return earlier;
-}
-
 /** Returns a function that stores an edit of `doc` with no broadcast, join or leave, like an author that has left. */
 async function lateAuthor(t, name, doc) {
   const log = await (await (await login(t)).join(`${name}.yjs`)).openLog({ live: false });
@@ -165,35 +150,6 @@ async function lateAuthor(t, name, doc) {
     edit(doc.getText());
     return log.append(updates[0]);
   };
-}
-
-for (const [who, right] of [
-  ["a writer", undefined],
-  ["a read-only member", { observe: true }],
-]) {
-  test(`${who} without the option gets what an earlier provider has only read from the log`, async (t) => {
-    const [name, doc, read] = [`late.${randomUUID()}`, new Y.Doc(), new Y.Doc()];
-    const earlier = await earlierProvider(t, name, read);
-    const plain = await editor(t, name, { store: false, right });
-    const storeLate = await lateAuthor(t, name, doc);
-    // The provider reads the log too, and leaves the membership's `openLog` to the application.
-    const ownLog = await plain.room.openLog({ live: false });
-    const pulls = earlier.pulls;
-    await storeLate((text) => text.insert(0, "late words"));
-    // The earlier provider reads the entry only after it was asked for it. Until then, no member has it.
-    await until(earlier.room, "message", () => earlier.pulls > pulls);
-    assert.equal(plain.text.toString(), "");
-    Y.applyUpdate(read, Y.encodeStateAsUpdate(doc));
-    await reads(plain, "late words");
-
-    // A deletion alone does not show in a state vector.
-    await storeLate((text) => text.delete(0, 5));
-    Y.applyUpdate(read, Y.encodeStateAsUpdate(doc));
-    await reads(plain, "words");
-    const types = [];
-    for await (const { type } of ownLog.read({ follow: false })) types.push(type);
-    assert.deepEqual([types, plain.errors], [["entry", "entry", "current"], []]);
-  });
 }
 
 test("a member passes on what it has read from the log when the one that had that task leaves", async (t) => {

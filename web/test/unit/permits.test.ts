@@ -34,7 +34,7 @@ test("a peer that the node does not confirm after a reconnect is revoked", (t) =
   assert.deepEqual(state.revoked, [bob]);
 });
 
-test("a peer stays while the node is away, or too old to answer", (t) => {
+test("a peer stays while the node is away", (t) => {
   const { permits, state, pass } = setUp(t);
   permits.nodeChanged("example.org", true);
   permits.nodeChanged("example.org", false);

@@ -5,7 +5,7 @@ import { SocketMonitor } from "../../src/transport/socket-monitor.ts";
 /** Returns a monitor that has given up `old`, after a spare has or has not got its handshake. */
 function abandon(t: TestContext, spareWorks: boolean) {
   t.mock.timers.enable({ apis: ["setTimeout"] });
-  const spare = { onmessage: (_greeting) => undefined, close: () => undefined };
+  const spare = { onmessage: (_greeting) => undefined, send: () => undefined, close: () => undefined };
   const old = { close: t.mock.fn() };
   const nothing = () => "";
   const monitor = new SocketMonitor({

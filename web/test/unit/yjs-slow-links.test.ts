@@ -171,27 +171,6 @@ for (const [greets, found, wait] of [
   });
 }
 
-test("an earlier provider's exchange does not make a newcomer load the document twice", (t) => {
-  const member = { id: "member/0", readOnly: false };
-  const self = { id: "member/1", readOnly: false };
-  const progress = () => ({ idleFor: Infinity, roundTrip: 1, packetSize: 2048 });
-  const room = { self, members: [member, self], others: [member], on: ignore, progress };
-  const pulls: Uint8Array[] = [];
-  const channel = { send: (kind: number, payload: Uint8Array) => kind === Kind.pull && pulls.push(payload) };
-  const hooks = { show: ignore, sent: ignore, synced: ignore, answered: ignore, saves: () => false, stores: false };
-  const sync = new DocumentSync(room, channel, new Y.Doc(), room, hooks);
-  t.after(() => sync.stop());
-  sync.start();
-  sync.load(false);
-  const source = new Y.Doc();
-  source.getText().insert(0, "text");
-
-  sync.receive({ kind: Kind.exchange, payload: Y.encodeStateVector(source), member, broadcast: true });
-  assert.equal(pulls.length, 1);
-  sync.receive({ kind: Kind.answer, payload: Y.encodeStateAsUpdate(source), member, broadcast: false });
-  assert.deepEqual(pulls.slice(1), [Y.encodeStateVector(source)]);
-});
-
 test("an answer holds up its sender's edits and other answers only briefly", async (t) => {
   const { oldest, second, run, join } = await setUp(t);
   oldest.rate = 8;
