@@ -9,6 +9,7 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/terminal"
+	"github.com/hyroute/hyroute/stubs"
 )
 
 // advice maps an error code to a hint that tells the user how to fix the problem.
@@ -43,6 +44,9 @@ func explain(err error) string {
 	}
 	if e.Code == host.NoMessageNode && strings.Contains(text, "proxy") {
 		return text + "\nSee docs/troubleshooting.md for proxies and captive portals."
+	}
+	if errors.Is(err, stubs.ErrOldNode) { // it has its own advice
+		return text
 	}
 	if hint := advice[e.Code]; hint != "" && e.Answer == nil {
 		text += "\n" + hint

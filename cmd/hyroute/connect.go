@@ -191,7 +191,7 @@ func (w *nodeWatch) event(n host.NodeChanged) {
 func (w *nodeWatch) problem(p host.Problem) {
 	if strings.Contains(p.Text, "login token") || strings.HasPrefix(p.Text, "store ") ||
 		strings.Contains(p.Text, "encryption") || strings.HasPrefix(p.Text, "waiting for the name ") ||
-		strings.Contains(p.Text, " is a publish address") {
+		strings.Contains(p.Text, " is a publish address") || strings.HasPrefix(p.Text, "refusing ") {
 		w.report("%s", p.Text)
 	}
 }

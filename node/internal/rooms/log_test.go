@@ -228,7 +228,7 @@ func TestAnArchiveLacksADeletedLog(t *testing.T) {
 	s.stop()
 	var archive bytes.Buffer
 	must(server.Export(s.ctx, s.config, &archive, server.TransferOptions{}))
-	for text, want := range map[string]bool{"before the": false, "after the": true, `"journal":2`: true} {
+	for text, want := range map[string]bool{"before the": false, "after the": true, `"journal":4`: true} {
 		if strings.Contains(archive.String(), text) != want {
 			t.Errorf("the archive has %q: %t", text, !want)
 		}

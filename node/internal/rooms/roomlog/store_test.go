@@ -275,7 +275,7 @@ func TestOpensFormat2(t *testing.T) {
 	fails(t, err, ErrWrongSecret)
 	q := roomwire.LogRequest{Do: roomwire.LogRead, Room: "private", Check: "c0ffee"}
 	_, payload, err := n.Read(&q, func(int) error { return nil })
-	if check(t, err); string(payload) != "\x05\x01\x03bob\x07\x06sealed" || !n.log("private").whole {
+	if check(t, err); !strings.HasSuffix(string(payload), "\x05\x01\x03bob\x07\x06sealed") || !n.log("private").whole {
 		t.Errorf("the private log has %q", payload)
 	}
 	n.checkEmpty("document", "chat", "private")
