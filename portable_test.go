@@ -7,7 +7,7 @@ import (
 	"go/token"
 	"go/types"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -15,7 +15,7 @@ import (
 )
 
 // These start browsers in network namespaces.
-var linuxOnly = []string{"compat", "e2e", "scenarios"}
+var linuxOnly = regexp.MustCompile(`^(compat|e2e|scenarios|internal/testbed/(lan|chromium|firefox|driver))(/|$)`)
 
 type importerFunc func(path string) (*types.Package, error)
 
@@ -26,7 +26,7 @@ func TestCodeAndTestsTypeCheckOnOtherSystems(t *testing.T) {
 	tier.Integration(t)
 	arguments := []string{"-test"}
 	for importPath := range listPackages(t, "linux", "amd64", "./...") {
-		if name, ok := ours(importPath); ok && !slices.Contains(linuxOnly, strings.Split(name, "/")[0]) {
+		if name, ok := ours(importPath); ok && !linuxOnly.MatchString(name) {
 			arguments = append(arguments, importPath)
 		}
 	}

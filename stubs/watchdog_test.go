@@ -249,7 +249,7 @@ func TestABusyRestartedNodeGetsNoSpareSocket(t *testing.T) {
 		n.Connect()
 		next[Opened](t, events)
 		n.current().watchdog.expectAnswer() // as after a send
-		if time.Sleep(5 * time.Second); sockets.Load() != 2 {
+		if time.Sleep(4 * time.Second); sockets.Load() != 2 {
 			t.Errorf("%d sockets, want one before the restart and one after", sockets.Load())
 		}
 	})
