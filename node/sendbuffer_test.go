@@ -156,13 +156,6 @@ func TestManyFeedsGetTheShareOfOnePeer(t *testing.T) {
 	})
 }
 
-func chunkFrame(t *testing.T, number uint64) []byte {
-	h := frame.Header{Tag: 7, First: number, Chunks: []frame.Chunk{{Length: 16_000}}}
-	head, err := h.Append(nil)
-	check(t, err)
-	return append(head, make([]byte, 16_000)...)
-}
-
 func TestAPageIsToldOfAMessageThatTakesLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newPacedBuffer(t, Limits{})
