@@ -189,6 +189,9 @@ func awaitReply(ctx context.Context, answers <-chan reply) func() (*layer.Incomi
 	}
 }
 
+// Send gets only the requests to stop a reader's pushes, and this node pushes nothing.
+func (n *faultyNode) Send(_ layer.Outgoing, done func(error)) { done(nil) }
+
 func (n *faultyNode) SendDatagrams(peer string, datagrams [][]byte) bool {
 	return n.direct.SendDatagrams(peer, datagrams)
 }
@@ -396,7 +399,7 @@ func (l *memoryLog) answer(
 			}
 		}
 		for _, b := range p.entries {
-			body = b.Append(body)
+			body = (&roomwire.LogRecord{LogBatch: b}).Append(body)
 		}
 	}
 	return a, body
