@@ -45,7 +45,10 @@ test("one attempt passes a broken and a paused node, and a node that falls silen
     await serve(t, (socket) => {
       const body = { nonce: "n".repeat(22), domain, protocol: 2, silence: 2500 };
       socket.send(JSON.stringify({ id: 0, type: "handshake", from: "mn:/session", to: "mn:/client", body }));
-      socket.once("message", (text) => opens.push(JSON.parse(text).body.heartbeat));
+      socket.once("message", (text) => {
+        const { type, body } = JSON.parse(text);
+        if (type === "open") opens.push(body.heartbeat); // a spare socket only asks about the first
+      });
     }),
   ];
   const identity = { key: "key", signOpen: async () => "signature" };
