@@ -220,7 +220,7 @@ test-rest: needs-clients needs-filesystems needs-monitoring needs-turn test-tool
 	@status=0; \
 	$(MAKE) -k -j2 timed-e2e $(addprefix idle-,integration-sequential test-32bit integration-binaries) || status=1; \
 	$(MAKE) -k -j2 MODE=durable $(addprefix timed-,package interop edge scenarios monitoring) || status=1; \
-	$(MAKE) -k -j1 $(addprefix timed-,integration-concurrent integration-web guides compat endurance) && exit $$status
+	$(MAKE) -k -j1 $(addprefix timed-,guides compat endurance integration-concurrent integration-web) && exit $$status
 
 bin/logs/unit-%.json: bin/gotest $(go_sources) $(wildcard *.go) $(call sources,e2e scenarios wasm,-name '*.go')
 	@$(MAKE) unit-$* TIER=unit
