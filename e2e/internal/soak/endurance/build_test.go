@@ -26,7 +26,8 @@ type sources map[string]string
 
 func readSources() sources {
 	all := sources{}
-	for _, folder := range []string{"host", "internal/relaycrypt", "node", "p2p", "runtime", "stubs"} {
+	folders := []string{"host", "internal/machine", "internal/relaycrypt", "node", "p2p", "runtime", "stubs"}
+	for _, folder := range folders {
 		check(filepath.WalkDir(inModule(folder), func(path string, _ fs.DirEntry, err error) error {
 			if strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") {
 				all[path] = string(must(os.ReadFile(path)))
