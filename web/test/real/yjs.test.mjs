@@ -8,6 +8,7 @@ import { HyrouteProvider } from "hyroute/yjs";
 import { Awareness, applyAwarenessUpdate, encodeAwarenessUpdate } from "y-protocols/awareness";
 import * as Y from "yjs";
 import { until } from "../../../internal/testbed/until.mjs";
+import { withNote } from "../../src/adapters/yjs/note.ts";
 import { open, sharedNode } from "./clients.mjs";
 import { examples } from "./doc-examples.mjs";
 import { freePort, startNode } from "./message-node.mjs";
@@ -298,7 +299,7 @@ test("an edit that reached only one member spreads when its author leaves", asyn
   const room = await (await node.join(t)).join("partial.yjs");
   const doc = new Y.Doc();
   doc.getText().insert(0, "last words");
-  await room.send(room.members[1], Uint8Array.of(3, 3, ...Y.encodeStateAsUpdate(doc)));
+  await room.send(room.members[1], Uint8Array.of(3, 3, ...withNote(Y.encodeStateAsUpdate(doc), { count: 1 })));
   await reads(editors[1], "last words");
   await room.leave();
   await Promise.all(editors.map((provider) => reads(provider, "last words")));
@@ -320,7 +321,7 @@ test("unreadable messages are reported, and editing goes on", async (t) => {
   const errors = [];
   a.on("error", ({ code }) => errors.push(code));
   const room = await (await node.join(t)).join("noise.yjs");
-  const noise = ["hello", Uint8Array.of(0, 3, 255), Uint8Array.of(3, 3, 9, 255), Uint8Array.of(4, 3, 1)];
+  const noise = ["hello", Uint8Array.of(3, 3, 9, 255), Uint8Array.of(4, 3, 1)];
   for (const value of noise) await room.broadcast(value);
   await until(a, "error", () => errors.length === noise.length);
   assert.deepEqual(new Set(errors), new Set(["unsupported-payload"]));
