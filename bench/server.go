@@ -32,7 +32,8 @@ var servers = map[string]func(s settings, host string, port int) []string{
 }
 
 func hyrouteNode(s settings, host string, port int) []string {
-	return []string{s.hyroute, "serve", "--listen", hostPort(host, port), "--web", s.web}
+	const anonymous = "HYROUTE_ANONYMOUS=true" // not a flag, which a release that is compared may lack
+	return []string{"env", anonymous, s.hyroute, "serve", "--listen", hostPort(host, port), "--web", s.web}
 }
 
 // own is a server within this program.

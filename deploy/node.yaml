@@ -1,6 +1,5 @@
 # A starting point for a node on the internet. docs/access.md explains each key.
 auth:
-  anonymous: false
   jwt:
     secret: ${JWT_SECRET}
 limits:

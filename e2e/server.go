@@ -29,7 +29,8 @@ func (st *stage) newServer(address string, arguments ...string) *server {
 // start returns when it listens.
 func (s *server) start(ctx context.Context) error {
 	settings := s.stage.settings
-	s.Args = append([]string{settings.hyroute, "serve", "--listen", s.address, "--web", settings.web}, s.arguments...)
+	s.Args = []string{settings.hyroute, "serve", "--anonymous", "--listen", s.address, "--web", settings.web}
+	s.Args = append(s.Args, s.arguments...)
 	if err := s.Launch(s.stage.alive); err != nil {
 		return err
 	}

@@ -186,7 +186,7 @@ func TestClusterSharesLogins(t *testing.T) {
 	check(t, err)
 	rules := func(queue string, revoked ...string) *auth.Rules {
 		r, err := auth.NewRules(domain, destinations.Config{
-			Auth: destinations.Auth{RevokedUsers: revoked},
+			Auth: destinations.Auth{Anonymous: new(true), RevokedUsers: revoked},
 			Users: []destinations.User{
 				{Name: "alice", Keys: []string{key.ID()}, Rights: []destinations.Right{{Pattern: queue, Send: true}}},
 			},

@@ -265,7 +265,8 @@ func TestServesThePage(t *testing.T) {
 }
 
 func TestServeBehindAProxyWithTURN(t *testing.T) {
-	_, address := serve(t, "--no-web", "--public-url", "wss://chat.example/ws", "--origins", "chat.example", "--turn=127.0.0.1:0")
+	_, address := serve(t, "--no-web", "--anonymous", "--public-url", "wss://chat.example/ws",
+		"--origins", "chat.example", "--turn=127.0.0.1:0")
 	response, err := http.Get("http://" + address + "/.well-known/protocolstub/default.json")
 	check(t, err)
 	defer response.Body.Close()

@@ -133,7 +133,7 @@ func TestReloadCountsForWhatIsThere(t *testing.T) {
 	if _, err := me.Queue("mine").Consume(ctx, func(*host.Delivered) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
-	reload("users: [{name: somebody, keys: [rfvkpp36xteyyalqn6cyrytg2yq5jqmk]}]", "was read again")
+	reload("auth: {anonymous: true}\nusers: [{name: somebody, keys: [rfvkpp36xteyyalqn6cyrytg2yq5jqmk]}]", "was read again")
 	for e := range me.Events(ctx) {
 		if p, ok := e.(host.Problem); ok && strings.Contains(p.Text, "login refused") {
 			return

@@ -46,6 +46,8 @@ func (o *serveOptions) flags(c *cobra.Command) {
 	f.StringVar(&o.Domain, "domain", "localhost", "`domain` in the addresses of this node's clients")
 	f.StringVar(&o.ConfigFile, "config", "", "YAML `file` with logins, limits, queues and topics (docs/configuration.md)")
 	f.StringVar(&o.DataDir, "data", "", "`folder` that keeps queues and topics across restarts (default: memory only)")
+	f.BoolVar(&o.Anonymous, "anonymous", false,
+		"admit everyone without a login; beyond loopback or behind a proxy, a node needs this or logins")
 	f.BoolVar(&o.check, "check", false, "validate the flags and the configuration, then exit")
 	f.StringVar(&o.TLS.Cert, "tls-cert", "", "PEM `file` with the certificate chain; turns on TLS for all TCP listeners")
 	f.StringVar(&o.TLS.Key, "tls-key", "", "PEM `file` with the certificate's private key")

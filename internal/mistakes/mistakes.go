@@ -30,9 +30,9 @@ var (
 func InSecret(secret string) string {
 	switch secret = strings.TrimSpace(secret); {
 	case variable.MatchString(secret):
-		return "looks like a variable that was not expanded, and that text itself is the secret"
+		return "looks like a variable that was not expanded"
 	case filePath.MatchString(secret):
-		return "looks like the path of a file, and that path itself is the secret"
+		return "looks like the path of a file"
 	}
 	return ""
 }

@@ -319,7 +319,7 @@ func (a *Authenticator) runtimeChanged(l *Login) {
 }
 
 // AllowsAnonymous reports whether a runtime may open without a login.
-func (a *Authenticator) AllowsAnonymous() bool { return a.rules.Load().auth.AllowsAnonymous() }
+func (a *Authenticator) AllowsAnonymous() bool { return !a.rules.Load().closed }
 
 // IsPublic reports whether every client may register a name.
 func (a *Authenticator) IsPublic(name string) bool {

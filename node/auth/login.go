@@ -148,7 +148,7 @@ func (l *Login) MayActAs(label, domain string) bool {
 	}
 	rules := l.auth.rules.Load()
 	label = strings.TrimRight(label, "/")
-	return !rules.auth.Restricted() && rules.users[label[strings.LastIndexByte(label, '/')+1:]] == nil
+	return !rules.closed && rules.verifier == nil && rules.users[label[strings.LastIndexByte(label, '/')+1:]] == nil
 }
 
 // Refresh replaces the token by another one for the same user. After an error the old token stays in force.

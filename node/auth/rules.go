@@ -29,6 +29,8 @@ const (
 // Rules are a validated configuration, ready for Authenticator.Apply.
 type Rules struct {
 	auth      destinations.Auth
+	closed    bool // no runtime may open without a login
+	hasLogins bool // queues and topics need a login
 	limits    destinations.Limits
 	users     map[string]*destinations.User
 	holders   map[string]*destinations.User // by runtime id
@@ -47,6 +49,8 @@ type Rules struct {
 // NewRules validates the auth and limits sections, and reads the key files that they name.
 func NewRules(domain string, c destinations.Config) (*Rules, error) {
 	r := &Rules{auth: c.Auth, users: map[string]*destinations.User{}, holders: map[string]*destinations.User{}}
+	r.closed = !c.AllowsAnonymous()
+	r.hasLogins = c.HasLogins()
 	if err := checkLimits(c.Limits); err != nil {
 		return nil, err
 	}
@@ -143,7 +147,7 @@ func (r *Rules) noteRemovals(old *Rules) {
 }
 
 // restricted reports whether queues and topics need a login.
-func (r *Rules) restricted() bool { return len(r.users) > 0 || r.auth.Restricted() }
+func (r *Rules) restricted() bool { return r.hasLogins }
 
 // A proof holds the credentials that a client presented. It is kept so that new rules can be applied to a live login.
 type proof struct {
@@ -186,7 +190,7 @@ func (r *Rules) evaluate(p proof) (*grant, error) {
 		}
 	case p.runtime != "":
 		g.user = r.holders[p.runtime]
-		if g.user == nil && !r.auth.AllowsAnonymous() {
+		if g.user == nil && r.closed {
 			return nil, ErrLoginRequired
 		}
 	case r.restricted():

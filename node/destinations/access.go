@@ -7,7 +7,7 @@ import (
 
 // Auth is the auth section of the configuration: who may connect (docs/access.md). Package auth enforces it.
 type Auth struct {
-	Anonymous    *bool    `yaml:"anonymous"`    // admit clients without a login; default: true, unless JWT is set
+	Anonymous    *bool    `yaml:"anonymous"`    // admit clients without a login; see Config.AllowsAnonymous
 	JWT          *JWT     `yaml:"jwt"`          // nil: tokens are refused
 	PublicNames  []string `yaml:"publicNames"`  // names that any client may register; default: all, unless JWT is set
 	RevokedUsers []string `yaml:"revokedUsers"` // refused whatever their credentials
@@ -32,16 +32,22 @@ type MessagingRule struct {
 	To   Condition `yaml:"to"`   // empty: every client; a {claim} stands for that claim of the From user
 }
 
-// AllowsAnonymous reports whether a runtime may open without a login.
-func (a Auth) AllowsAnonymous() bool {
-	if a.Anonymous != nil {
-		return *a.Anonymous
-	}
-	return a.JWT == nil
+// HasLogins reports whether queues, topics and rooms need a login.
+func (c *Config) HasLogins() bool {
+	return len(c.Users) > 0 || c.Auth.JWT != nil || !c.AllowsAnonymous()
 }
 
-// Restricted reports whether queues and topics need a login even if no users are configured.
-func (a Auth) Restricted() bool { return a.JWT != nil || !a.AllowsAnonymous() }
+// AllowsAnonymous reports whether a runtime may open without a login. By default it may only if nobody can log in.
+func (c *Config) AllowsAnonymous() bool {
+	if c.Auth.Anonymous != nil {
+		return *c.Auth.Anonymous
+	}
+	return len(c.Users) == 0 && c.Auth.JWT == nil
+}
+
+// IsLocal reports whether nothing says who may use the node. Package server then serves only its own computer, so
+// anonymous clients are the operator's, and have the permission manage.
+func (c *Config) IsLocal() bool { return c.Auth.Anonymous == nil && !c.HasLogins() }
 
 // JWT says which login tokens are accepted. At least one of Secret, PublicKey and JWKS must be set.
 type JWT struct {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -66,13 +65,13 @@ type Transport struct {
 	MulticastPrefixes     []string `yaml:"multicastPrefixes"`
 	TempAnycastPrefixes   []string `yaml:"tempAnycastPrefixes"`
 	TempMulticastPrefixes []string `yaml:"tempMulticastPrefixes"`
-	CreateType            string   `yaml:"createType"`              // anycast, multicast
-	LookupType            string   `yaml:"lookupType"`              // anycast, multicast
-	LookupPolicy          string   `yaml:"lookupPolicy"`            // adopt, strict, fixed
-	AutoCreate            []string `yaml:"autoCreate" empty:"warn"` // any of anycast, multicast
-	OnTypeConflict        string   `yaml:"onTypeConflict"`          // error, capability, address
-	PublishFailure        string   `yaml:"publishFailure"`          // MQTT 3.1.1: close, ack
-	IgnoreHeaders         []string `yaml:"ignoreHeaders"`           // STOMP: unsupported headers to ignore
+	CreateType            string   `yaml:"createType"`                // anycast, multicast
+	LookupType            string   `yaml:"lookupType"`                // anycast, multicast
+	LookupPolicy          string   `yaml:"lookupPolicy"`              // adopt, strict, fixed
+	AutoCreate            []string `yaml:"autoCreate" empty:"refuse"` // any of anycast, multicast
+	OnTypeConflict        string   `yaml:"onTypeConflict"`            // error, capability, address
+	PublishFailure        string   `yaml:"publishFailure"`            // MQTT 3.1.1: close, ack
+	IgnoreHeaders         []string `yaml:"ignoreHeaders"`             // STOMP: unsupported headers to ignore
 }
 
 // Setting configures the addresses that match a pattern. For each field, the first matching Setting that sets it wins.
@@ -154,11 +153,6 @@ func ReadConfig(r io.Reader) (c Config, err error) {
 
 // Line returns the line of the value at a path such as limits.memory or users[0].names, or 0 if it is unknown.
 func (c *Config) Line(path string) int { return c.file.Lines[path] }
-
-// Warnings lists what ReadConfig accepted but may be a mistake, such as a blank limit.
-func (c *Config) Warnings() []string {
-	return slices.Concat(c.file.Warnings, c.patternWarnings(), c.secretWarnings(), c.roomLogWarnings())
-}
 
 // locate adds the line of the value at a path, such as users[0], to a *ConfigError.
 func (c *Config) locate(err error, path string, args ...any) error {

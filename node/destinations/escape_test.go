@@ -124,16 +124,17 @@ func TestAWebhooksPatternCanHaveASlashAsItsErrorAdvises(t *testing.T) {
 	}
 }
 
-func TestARightThatMatchesPartsOfAUsersIDGetsAWarning(t *testing.T) {
-	for pattern, warns := range map[string]bool{
+func TestARightThatMatchesPartsOfAUsersIDIsRefused(t *testing.T) {
+	for pattern, refused := range map[string]bool{
 		"$users.{org}.*": true, "$users.{org}.#": true, "$users.ann@example.com": true, "$users": true,
 		`$users.CORP\ann`: true, `$users.CORP\\ann`: false, "$users.{app.owner}": false, "$users.*": false,
 		"$users.#": false, `$users.\*`: false, `$users.a\/b`: false, "$usersOnline.a.b": false, "rooms.{org}.*": false,
 	} {
 		rights := []Right{{Pattern: pattern}}
-		c := Config{Users: []User{{Rights: rights}}, Auth: Auth{Grants: []Grant{{Rights: rights}}}}
-		if got := c.Warnings(); (len(got) == 2) != warns || len(got) == 1 {
-			t.Errorf("%s: got %q", pattern, got)
+		for _, c := range []Config{{Users: []User{{Rights: rights}}}, {Auth: Auth{Grants: []Grant{{Rights: rights}}}}} {
+			if err := c.CheckMistakes(address.Syntax{Separator: '.', One: '*', Any: '#'}); (err != nil) != refused {
+				t.Errorf("%s: got %v", pattern, err)
+			}
 		}
 	}
 }

@@ -23,8 +23,10 @@ func (r *Resolver) decide(u *User, a access) (only []string, ok bool) {
 	switch {
 	case a.to.Temporary: // knowing the name is the permission, so a pattern is refused
 		return nil, !a.pattern && a.use != Manage
-	case u.allows(a.use, a.to, s):
+	case r.Allows(u, a.use, a.to):
 		return nil, true
+	case u == nil:
+		return nil, false
 	case a.to.Host != "": // the peer checks this node's key, which is enough for the sends of configured users
 		return nil, a.use == Send && !u.FromToken
 	case !a.pattern || a.shared:

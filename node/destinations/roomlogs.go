@@ -51,12 +51,12 @@ func (c *Config) roomLogs(syntax address.Syntax) (all []RoomLog, err error) {
 	return all, nil
 }
 
-// roomLogWarnings lists the rules whose appendOnly any writer can get around with a few entries.
-func (c *Config) roomLogWarnings() (all []string) {
+// Warnings lists the rules whose appendOnly any writer can get around with a few entries.
+func (c *Config) Warnings() (all []string) {
 	for i, l := range c.RoomLogs {
 		if l.AppendOnly && l.Trim && l.MaxEntryBytes == 0 {
-			all = append(all, c.place(fmt.Sprintf("roomLogs[%d]", i))+" has appendOnly and trim, but no maxEntryBytes, "+
-				"so a few large entries of any writer remove all others; set it, for example to 16KiB")
+			all = append(all, fmt.Sprintf("roomLogs[%d] has appendOnly and trim, but no maxEntryBytes, so a few large "+
+				"entries of any writer remove all others; set it, for example to 16KiB", i))
 		}
 	}
 	return all

@@ -20,12 +20,13 @@ type rules struct {
 	other      *User            // any user with a passcode; Login compares against it for unknown users
 	revoked    []string
 	limits     Limits
-	restricted bool                                        // a login is needed even without users
+	hasLogins  bool
+	local      bool
 	addresses  map[address.Destination]address.Destination // keyed by the address without its parameters
 }
 
 // open reports whether clients need no login.
-func (rules *rules) open() bool { return len(rules.users) == 0 && !rules.restricted }
+func (rules *rules) open() bool { return !rules.hasLogins }
 
 func (c *Config) rules(domain string) (*rules, error) {
 	syntax, err := c.Syntax()
@@ -38,7 +39,8 @@ func (c *Config) rules(domain string) (*rules, error) {
 		users:      map[string]*User{}, usersByKey: map[string]*User{},
 		addresses: map[address.Destination]address.Destination{},
 	}
-	rules.restricted = c.Auth.Restricted()
+	rules.hasLogins = c.HasLogins()
+	rules.local = c.IsLocal()
 	rules.revoked = c.Auth.RevokedUsers
 	rules.limits = c.Limits
 	if err := c.checkStorage(); err != nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// User is a user who may connect. On a node without users or required logins, every client may do everything.
+// User is a user who may connect. On a node without logins, every client has all permissions, but manage only if
+// the node is local (see Config.IsLocal).
 type User struct {
 	Name      string   `yaml:"name"`
 	Passcode  string   `yaml:"passcode"` // as `hyroute passcode` prints it
@@ -26,7 +27,7 @@ type User struct {
 // Right lists a user's permissions for the addresses that match a pattern.
 type Right struct {
 	Pattern       string `yaml:"pattern" empty:"refuse"` // canonical, for all protocols
-	Type          string `yaml:"type" empty:"warn"`      // anycast or multicast; empty: both
+	Type          string `yaml:"type" empty:"refuse"`    // anycast or multicast; empty: both
 	Send          bool   `yaml:"send"`
 	Consume       bool   `yaml:"consume"`
 	Browse        bool   `yaml:"browse"`
@@ -101,8 +102,12 @@ func (u *User) AllowsAny(use Use, pattern address.Destination, s address.Syntax)
 	})
 }
 
-// Allows reports whether a user has a permission for a destination or a whole pattern. A nil user has all permissions.
+// Allows reports whether a user has a permission for a destination or a whole pattern. A nil user has all permissions,
+// but Manage only on a local node.
 func (r *Resolver) Allows(u *User, use Use, d address.Destination) bool {
+	if u == nil && use == Manage {
+		return r.rules.Load().local
+	}
 	return u.allows(use, d, r.Syntax())
 }
 

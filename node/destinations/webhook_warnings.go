@@ -10,15 +10,14 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// WebhookWarning says why a source that WebhookSource has read from text is probably not the one that was meant, or
-// returns "". Such a name is legal, and some client may use it.
-func (r *Resolver) WebhookWarning(text string, from address.Reading) string {
+// CheckWebhookSource refuses a source that WebhookSource has read from text, if it seems to be a list or has the levels
+// of MQTT. Percent-encoding shows that such a name is meant.
+func (r *Resolver) CheckWebhookSource(text string, from address.Reading) error {
 	rules := r.rules.Load()
-	warning := cmp.Or(rules.warnOfList(text, from), rules.warnOfLevels(text, from), rules.warnOfCase(from))
-	if warning == "" {
-		return ""
+	if mistake := cmp.Or(rules.listInName(text, from), rules.levelsInName(text, from)); mistake != "" {
+		return fmt.Errorf("%.200q %s", text, mistake)
 	}
-	return fmt.Sprintf("%.200q %s", text, warning)
+	return nil
 }
 
 // hasPlain reports whether a character is part of a word of the name, and was not percent-encoded in its text.
@@ -28,7 +27,7 @@ func (rules *rules) hasPlain(text, name string, c byte) bool {
 	return strings.IndexByte(name, c) >= 0 && !special && !encoded
 }
 
-func (rules *rules) warnOfList(text string, from address.Reading) string {
+func (rules *rules) listInName(text string, from address.Reading) string {
 	for _, c := range []byte(",;| ") {
 		if rules.hasPlain(text, from.Name, c) {
 			return fmt.Sprintf("is one name, not a list; add a webhook for each source, or write %%%02X for a %q in a name",
@@ -38,7 +37,7 @@ func (rules *rules) warnOfList(text string, from address.Reading) string {
 	return ""
 }
 
-func (rules *rules) warnOfLevels(text string, from address.Reading) string {
+func (rules *rules) levelsInName(text string, from address.Reading) string {
 	if !rules.hasPlain(text, from.Name, '/') {
 		return ""
 	}
@@ -51,8 +50,10 @@ func (rules *rules) warnOfLevels(text string, from address.Reading) string {
 		"or %%2F for a slash within a word", separator, from.Scheme(), name)
 }
 
-// warnOfCase looks for a name or pattern of the configuration that the source misses only by its letter case.
-func (rules *rules) warnOfCase(from address.Reading) string {
+// WebhookWarning names a name or pattern of the configuration that a source misses only by its letter case, or returns
+// "". Some client may use the source all the same.
+func (r *Resolver) WebhookWarning(from address.Reading) string {
+	rules := r.rules.Load()
 	similar := ""
 	lower := strings.ToLower(from.Name)
 	for _, known := range rules.knownNames() {
@@ -67,7 +68,7 @@ func (rules *rules) warnOfCase(from address.Reading) string {
 	if similar == "" {
 		return ""
 	}
-	return fmt.Sprintf("does not match %s, because names are case-sensitive", similar)
+	return fmt.Sprintf("%.200q does not match %s, because names are case-sensitive", from.Name, similar)
 }
 
 // knownNames returns the names and patterns that the node or its configuration uses, sorted.

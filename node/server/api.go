@@ -31,10 +31,16 @@ func (s *Server) withAPI(running context.Context, next http.Handler) http.Handle
 		}
 		return forwarder.To(term)
 	}
+	checkName := func(r *http.Request) error {
+		if err := s.checkUnpublished(r); err != nil {
+			return err
+		}
+		return s.checkName(r)
+	}
 	return &httpapi.Front{
 		Enabled: s.ServesAPI, Reads: s.config.Console != nil, Owner: owner, Origins: s.config.Origins, Next: next,
 		Auth: s.services.Auth, Budget: s.services.Budget,
-		HasLogins: s.hasLogins, CheckName: s.checkName, PageRefused: s.logRefusedPage,
+		HasLogins: s.hasLogins, CheckName: checkName, PageRefused: s.logRefusedPage,
 	}
 }
 

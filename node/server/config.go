@@ -22,7 +22,8 @@ import (
 	"github.com/hyroute/hyroute/node/turn"
 )
 
-// Config describes a node. The zero value is a node for the domain localhost that needs no login and has no listeners.
+// Config describes a node. The zero value is a node for the domain localhost that has no listeners, and serves only
+// its own computer.
 type Config struct {
 	Domain string // the domain in the clients' addresses; default: localhost
 
@@ -43,6 +44,10 @@ type Config struct {
 	ConfigFile string               // YAML, as for hyroute serve --config; Reload reads it again
 	Settings   *destinations.Config // the configuration as a value; set at most one of ConfigFile and Settings
 	TLS        destinations.TLS     // overrides the configuration's tls section
+
+	// Anonymous admits everyone, as `auth.anonymous: true` does. A node that other computers can reach needs that, or
+	// logins (docs/access.md).
+	Anonymous bool
 
 	TURN           *turn.Config     // nil: no TURN server. Realm defaults to Domain
 	ICEServers     []node.ICEServer // external STUN and TURN servers; clients get their passwords
@@ -103,6 +108,9 @@ func (c *Config) fill() error {
 	if err := c.checkStorage(); err != nil {
 		return err
 	}
+	if err := c.checkMistakes(); err != nil {
+		return err
+	}
 	return c.checkFolder()
 }
 
@@ -138,25 +146,9 @@ func Check(c Config) (warnings []string, err error) {
 }
 
 func (c *Config) warnings(s *settings) (all []string) {
-	all = slices.Concat(c.fileWarnings(s), c.flagMistakes(), c.publicPasswordWarnings(s))
-	listeners := []string{c.Listen, c.STOMP, c.MQTT, c.AMQP}
-	for _, a := range c.Acceptors {
-		listeners = append(listeners, a.Listen)
-	}
-	exposed := slices.ContainsFunc(listeners, beyondLoopback)
-	if (exposed || c.PublicURL != "") && s.Auth.AllowsAnonymous() {
-		all = append(all, "this node is open to anyone who can reach it; to require a login, set auth.anonymous to false")
-	}
-	if exposed && s.certificate == nil && (len(s.Users) > 0 || s.Auth.JWT != nil) {
+	all = slices.Concat(c.fileWarnings(s), c.publicPasswordWarnings(s))
+	if c.listensBeyondLoopback() && s.certificate == nil && (len(s.Users) > 0 || s.Auth.JWT != nil) {
 		all = append(all, "passcodes and tokens travel unencrypted unless a proxy adds TLS; see --tls-cert")
-	}
-	if jwt := s.Auth.JWT; jwt != nil {
-		for i, secret := range jwt.Secrets() {
-			if strings.Trim(secret, "\ufeff \t\r\n") != secret {
-				const text = " has a byte order mark or white space at one end, which is part of the secret"
-				all = append(all, jwt.SecretKey(i)+text)
-			}
-		}
 	}
 	if c.Cluster != nil && !c.Cluster.listensOnListedPort() {
 		all = append(all, "no address in --cluster has the port of --cluster-listen, so members may not reach this one")
@@ -178,7 +170,7 @@ func (c *Config) fileWarnings(s *settings) (all []string) {
 		all = append(all, cmp.Or(c.ConfigFile, "settings")+": "+warning)
 	}
 	for _, webhook := range s.webhooks {
-		for _, warning := range webhook.Warnings() {
+		if warning := webhook.Warning(); warning != "" {
 			all = append(all, cmp.Or(c.ConfigFile, "settings")+": "+warning)
 		}
 	}
@@ -208,9 +200,4 @@ func (c *Config) pemWarnings(s *settings) []string {
 		all = append(all, "node.key: "+warning)
 	}
 	return all
-}
-
-func beyondLoopback(listen string) bool {
-	host, _, err := net.SplitHostPort(listen)
-	return err == nil && host != "localhost" && !net.ParseIP(host).IsLoopback()
 }

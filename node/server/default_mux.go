@@ -7,23 +7,26 @@ import (
 	"sync"
 )
 
-const defaultMuxWarning = "the hyroute node is served through http.DefaultServeMux, which also publishes this " +
-	"program's command line and profiles at /debug/pprof/ and /debug/vars; mount the node on a mux from http.NewServeMux"
+const defaultMuxRefusal = "the hyroute node refuses to be served through http.DefaultServeMux, which also publishes " +
+	"this program's command line and profiles; mount the node on a mux from http.NewServeMux"
 
-// warnOfDefaultMux warns once if the node is mounted on Go's default mux. The embedded NATS server and the Prometheus
+// refuseDefaultMux fails the requests that come through Go's default mux. The embedded NATS server and the Prometheus
 // client link net/http/pprof and expvar, which add their routes to that mux. The node cannot remove them, because the
 // program may have imported those packages on purpose.
-func (s *Server) warnOfDefaultMux(next http.Handler) http.Handler {
+func (s *Server) refuseDefaultMux(next http.Handler) http.Handler {
 	var once sync.Once
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if cameThroughDefaultMux(r) && publishesDebugRoutes(http.DefaultServeMux) {
-			logger := s.config.Logger
-			if !logger.Enabled(r.Context(), slog.LevelWarn) { // a program that has set no logger must see this too
-				logger = slog.Default()
-			}
-			once.Do(func() { logger.Warn(defaultMuxWarning) })
+		if !cameThroughDefaultMux(r) || !publishesDebugRoutes(http.DefaultServeMux) {
+			next.ServeHTTP(w, r)
+			return
 		}
-		next.ServeHTTP(w, r)
+		logger := s.config.Logger
+		if !logger.Enabled(r.Context(), slog.LevelError) { // a program that has set no logger must see this too
+			logger = slog.Default()
+		}
+		once.Do(func() { logger.Error(defaultMuxRefusal) })
+		// The cause is only logged, because it would tell a visitor where to look.
+		http.Error(w, "the hyroute node is mounted wrongly; the program's log says why", http.StatusInternalServerError)
 	})
 }
 

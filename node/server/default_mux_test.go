@@ -7,18 +7,18 @@ import (
 	"testing"
 )
 
-func TestMountingOnTheDefaultMuxIsWarnedOfOnce(t *testing.T) {
+func TestMountingOnTheDefaultMuxIsRefused(t *testing.T) {
 	original := http.DefaultServeMux
 	defer func() { http.DefaultServeMux = original }()
 	if !publishesDebugRoutes(original) {
-		t.Fatal("no dependency adds its routes to the default mux, so the warning is obsolete")
+		t.Fatal("no dependency adds its routes to the default mux, so the refusal is obsolete")
 	}
 	middleware := func(w http.ResponseWriter, r *http.Request) { http.DefaultServeMux.ServeHTTP(w, r) }
 	own := http.NewServeMux()
 	for _, c := range []struct {
-		name     string
-		handler  http.Handler // of the program's server
-		warnings int
+		name    string
+		handler http.Handler // of the program's server
+		errors  int
 	}{
 		{"no handler", nil, 1},
 		{"middleware", http.HandlerFunc(middleware), 1},
@@ -27,18 +27,22 @@ func TestMountingOnTheDefaultMuxIsWarnedOfOnce(t *testing.T) {
 		n := start(t, "")
 		http.DefaultServeMux = http.NewServeMux() // a pattern cannot be removed from the original
 		http.Handle("GET /debug/pprof/cmdline", original)
-		if c.warnings > 0 {
+		if c.errors > 0 {
 			http.Handle("/ws", n)
 		} else {
 			own.Handle("/ws", n)
 		}
 		program := httptest.NewServer(c.handler)
 		for range 2 {
-			must(http.Get(program.URL + "/ws")).Body.Close()
+			response := must(http.Get(program.URL + "/ws"))
+			response.Body.Close()
+			if refused := response.StatusCode == http.StatusInternalServerError; refused != (c.errors > 0) {
+				t.Errorf("with %s: %s", c.name, response.Status)
+			}
 		}
 		program.Close()
-		if got := strings.Count(n.log.String(), "http.NewServeMux"); got != c.warnings {
-			t.Errorf("with %s: %d warnings", c.name, got)
+		if got := strings.Count(n.log.String(), "http.NewServeMux"); got != c.errors {
+			t.Errorf("with %s: %d errors", c.name, got)
 		}
 	}
 }

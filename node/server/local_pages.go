@@ -14,15 +14,16 @@ var (
 	errForeignPage = errors.New("a node on loopback without logins admits only the pages of this computer; " +
 		"list other hosts in --origins")
 	errForeignName = errors.New("a node on loopback without logins is served only under a local name, such as " +
-		"localhost; list other hosts in --origins, or have your proxy set X-Forwarded-For")
+		"localhost; list other hosts in --origins")
 )
 
 // onlyLocalPages keeps other sites away from the WebSockets and the console of a node that is meant for one computer.
 // Loopback alone does not, because the developer's browser runs their scripts.
 func (s *Server) onlyLocalPages(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var err error
+		err := s.checkUnpublished(r)
 		switch {
+		case err != nil:
 		case origins.IsWebSocket(r):
 			err = s.checkSocket(r)
 		case s.config.Console != nil && strings.HasPrefix(r.URL.Path+"/", consolePath+"/"):
@@ -68,11 +69,7 @@ func (s *Server) servesOnlyLocally(r *http.Request) bool {
 	if len(c.Origins) > 0 || s.hasLogins() || isPublicURL(c.PublicURL) {
 		return false
 	}
-	listen := c.Listen
-	if server, ok := r.Context().Value(http.ServerContextKey).(*http.Server); ok && server.Addr != "" {
-		listen = server.Addr // the node is mounted in a program's own server
-	}
-	return !beyondLoopback(listen) && origins.ArrivedOnLoopback(r) && !origins.IsProxied(r)
+	return !beyondLoopback(s.listenAddress(r)) && origins.ArrivedOnLoopback(r) && !origins.IsProxied(r)
 }
 
 func isPublicURL(text string) bool {
@@ -81,10 +78,7 @@ func isPublicURL(text string) bool {
 }
 
 // hasLogins reports whether queues, topics and rooms need a login.
-func (s *Server) hasLogins() bool {
-	settings := s.settings.Load()
-	return len(settings.Users) > 0 || settings.Auth.Restricted()
-}
+func (s *Server) hasLogins() bool { return s.settings.Load().HasLogins() }
 
 // logRefusedPage warns, because a browser hides the response from the page.
 func (s *Server) logRefusedPage(r *http.Request, cause error) {

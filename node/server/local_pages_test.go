@@ -42,7 +42,8 @@ func expectAdmitted(t *testing.T, want bool, at net.Addr, line string, headers .
 	}
 }
 
-func withAPI(c *Config) { c.API = true }
+func withAPI(c *Config)       { c.API = true }
+func withAnonymous(c *Config) { c.Anonymous = true }
 
 const stranger = "Origin: https://news.example"
 
@@ -72,7 +73,7 @@ func TestALocalNodeIsServedOnlyUnderALocalName(t *testing.T) {
 	for host, admitted := range map[string]bool{
 		"localhost:PORT": true, "a.localhost:PORT": true, "[::1]:PORT": true, "10.0.2.2:PORT": true,
 		"host.docker.internal:PORT": true, "laptop:PORT": true,
-		"news.example:PORT": false, "news.example": false, "localhost.example:PORT": false,
+		"news.example:PORT": false, "localhost.example:PORT": false,
 	} {
 		for _, line := range []string{"GET /console/", "GET /api/v1/queues"} {
 			expectAdmitted(t, admitted, at, line, "Host: "+host)
@@ -82,13 +83,14 @@ func TestALocalNodeIsServedOnlyUnderALocalName(t *testing.T) {
 			expectAdmitted(t, true, at, line, "Host: "+host) // no page
 		}
 	}
+	at = start(t, "", withConsolePage, withAnonymous).Addr(HTTP)
 	for _, line := range []string{"GET /console/", "GET /api/v1/queues"} {
 		expectAdmitted(t, false, at, line, "Host: news.example:PORT", "X-Forwarded-For: 192.0.2.1") // a page's own header
 	}
 }
 
 func TestRequestsThroughAProxyAreNotLimitedToLocalPages(t *testing.T) {
-	at := start(t, "", withConsolePage).Addr(HTTP)
+	at := start(t, "", withConsolePage, withAnonymous).Addr(HTTP)
 	for _, forwarded := range []string{"X-Forwarded-For: 192.0.2.1", "Forwarded: for=192.0.2.1", "Via: 1.1 proxy"} {
 		expectAdmitted(t, true, at, "GET /ws", stranger, forwarded)
 		for _, line := range []string{"GET /console/", "GET /api/v1/queues"} {
@@ -103,7 +105,7 @@ func TestOnlyAnOpenNodeOnLoopbackIsLimitedToLocalPages(t *testing.T) {
 		func(c *Config) { c.Origins = []string{"news.example"} },
 		func(c *Config) { c.PublicURL = "wss://node.example/ws" },
 	} {
-		expectAdmitted(t, true, start(t, "", change).Addr(HTTP), "GET /ws", stranger)
+		expectAdmitted(t, true, start(t, "", change, withAnonymous).Addr(HTTP), "GET /ws", stranger)
 	}
 	n := start(t, "")
 	expectAdmitted(t, false, n.Addr(HTTP), "GET /ws", stranger)
@@ -112,7 +114,7 @@ func TestOnlyAnOpenNodeOnLoopbackIsLimitedToLocalPages(t *testing.T) {
 }
 
 func TestAMountedNodeFollowsItsProgramsAddress(t *testing.T) {
-	n := start(t, "", func(c *Config) { c.Listen = "" })
+	n := start(t, "", withAnonymous, func(c *Config) { c.Listen = "" })
 	for address, admitted := range map[string]bool{"": false, "localhost:8080": false, ":8080": true} {
 		program := httptest.NewUnstartedServer(n)
 		program.Config.Addr = address // the test's listener is on loopback all the same

@@ -2,25 +2,31 @@ package server
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/hyroute/hyroute/internal/mistakes"
+	"github.com/hyroute/hyroute/node"
 )
 
-// flagMistakes lists the flags whose lists or secrets are valid, but probably not what was meant.
-func (c *Config) flagMistakes() (all []string) {
-	add := func(subject, warning string) {
-		if warning != "" {
-			all = append(all, subject+" "+warning)
+// checkMistakes refuses flags whose lists, URLs or secrets cannot be what was meant. The error holds no secret.
+func (c *Config) checkMistakes() error {
+	var all []error
+	add := func(subject, mistake string) {
+		if mistake != "" {
+			all = append(all, errors.New(subject+" "+mistake))
 		}
 	}
 	for _, origin := range c.Origins {
 		add(fmt.Sprintf("--origins: %q", origin), cmp.Or(mistakes.InItem(origin), pathInOrigin(origin)))
 	}
 	for i, server := range c.ICEServers {
-		add(fmt.Sprintf("--ice: the URL of server %d", i+1), mistakes.InItem(strings.Join(server.URLs, "")))
+		add(fmt.Sprintf("--ice: server %d", i+1), unusableByBrowsers(server))
 		add(fmt.Sprintf("--ice: the password of server %d", i+1), mistakes.InSecret(server.Credential))
+	}
+	for _, server := range c.TURNServers {
+		add("--ice-secret", mistakes.InSecret(server.Secret))
 	}
 	if c.Cluster != nil {
 		add("--cluster-secret", mistakes.InSecret(c.Cluster.Secret))
@@ -33,10 +39,24 @@ func (c *Config) flagMistakes() (all []string) {
 			add(fmt.Sprintf("--nats: the password or token in URL %d", i+1), mistakes.InSecret(secret))
 		}
 	}
-	return all
+	return cmp.Or(all...)
 }
 
-// pathInOrigin warns of an origin that was copied from an address bar.
+// unusableByBrowsers says why browsers would refuse a server, and with it every direct path. Otherwise it returns "".
+func unusableByBrowsers(server node.ICEServer) string {
+	for _, url := range server.URLs {
+		if !isICEURL(url) {
+			return "has a URL that browsers refuse; write stun:host:port or turn:host:port, without //. " +
+				"Only TURN takes ?transport=tcp or ?transport=udp"
+		}
+		if isTURN(url) && (server.Username == "" || server.Credential == "") {
+			return "is a TURN server without a user or a password, which browsers refuse"
+		}
+	}
+	return ""
+}
+
+// pathInOrigin recognizes an origin that was copied from an address bar.
 func pathInOrigin(origin string) string {
 	if strings.Contains(strings.Replace(origin, "://", "", 1), "/") {
 		return "matches no page, because an origin has no slash after its host"

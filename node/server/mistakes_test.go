@@ -75,7 +75,7 @@ func writeList(t *testing.T, random *rand.Rand, a, b string) (text string, corre
 	), false
 }
 
-// A correct list loads like the clean one, without a message. Any other does so too, or gets a message with its place.
+// A correct list loads like the clean one, without a message. Any other does so too, or gets an error with its place.
 func TestEditedListsLoadAlikeOrAreNamed(t *testing.T) {
 	tier.Integration(t)
 	c := Config{ConfigFile: configFile(t, "")}
@@ -98,7 +98,7 @@ func TestEditedListsLoadAlikeOrAreNamed(t *testing.T) {
 			items, correct := writeList(t, random, list[1], list[2])
 			text := strings.ReplaceAll(list[0]+items+"\n", "\n", pick(random, "\n", "\r\n"))
 			got, messages := load(text)
-			if !correct && place.MatchString(messages) {
+			if !correct && got == "" && place.MatchString(messages) {
 				continue
 			}
 			if got != want || messages != usual {
@@ -108,7 +108,7 @@ func TestEditedListsLoadAlikeOrAreNamed(t *testing.T) {
 	}
 }
 
-func TestEverySecretWarnsOfAReference(t *testing.T) {
+func TestMistakesStopTheNode(t *testing.T) {
 	const path = "/run/secrets/hyroute/signing/secret1"
 	inFile := func(yaml string) Config { return Config{ConfigFile: configFile(t, yaml)} }
 	members := []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}
@@ -120,7 +120,10 @@ func TestEverySecretWarnsOfAReference(t *testing.T) {
 		"line 4: workers[0].secret looks":                inFile(workerAtURL + "  names: [a]\n  secret: " + path),
 		"line 1: webhooks[0].secret looks": inFile(
 			"webhooks: [{name: a, from: 'queue:///a', url: 'https://a.example', secret: " + path + "}]"),
-		"line 3: users[0].passcode is a cut": inFile(strings.Replace(userAnn, hash, hash[:59], 1)),
+		"line 3: users[0].passcode is a cut":                           inFile(strings.Replace(userAnn, hash, hash[:59], 1)),
+		"line 1: auth.jwt.secret has a byte order mark or white space": inFile(`auth: {jwt: {secret: "` + secret + `\n"}}`),
+		"line 1: auth.revokedUsers[0]: the value is one item":          inFile(`auth: {revokedUsers: ["mallory, trudy"]}`),
+		"line 1: turnServers[0].secret looks":                          inFile("turnServers: [{urls: 'turn:a.example', secret: " + path + "}]"),
 		"--cluster-secret looks": {
 			DataDir: t.TempDir(), Cluster: &Cluster{Members: members, Listen: members[0], Secret: path},
 		},
@@ -128,16 +131,31 @@ func TestEverySecretWarnsOfAReference(t *testing.T) {
 			DataDir: t.TempDir(), Cluster: &Cluster{Members: members, Listen: members[0], Secret: secret, OldSecret: path},
 		},
 		"--ice: the password of server 1 looks": {
-			ICEServers: []node.ICEServer{{URLs: []string{"turn:127.0.0.1:1"}, Credential: "$TURN"}},
+			ICEServers: []node.ICEServer{{URLs: []string{"turn:127.0.0.1:1"}, Username: "u", Credential: "$TURN"}},
 		},
 		"--nats: the password or token in URL 1 looks": {NATS: &NATS{URLs: []string{"u:$PASSWORD@127.0.0.1:1"}}},
 		`--origins: "https://b.example/" matches no`:   {Origins: []string{"https://a.example", "https://b.example/"}},
 		`--origins: " b.example" has white space`:      {Origins: []string{"a.example", " b.example"}},
 	} {
-		got := fmt.Sprint(must(Check(c)))
+		_, err := Check(c)
+		got := fmt.Sprint(err)
 		contains(t, got, want)
 		if strings.Contains(got, path) {
-			t.Errorf("the warning shows the secret: %s", got)
+			t.Errorf("the error shows the secret: %s", got)
+		}
+	}
+	must(Check(inFile("auth: {jwt: {secret: !!str " + path + "}}")))
+}
+
+func TestICEServersThatBrowsersRefuseStopTheNode(t *testing.T) {
+	for url, refused := range map[string]bool{
+		"stun://a.example:3478": true, "stun:a.example?transport=udp": true, "stun:a.example:0": true, "stun:": true,
+		"stun:a.example:3478/": true, "stun:a.example stun:b.example": true, "turn:a.example": true, "a.example": true,
+		"stun:a.example": false, "stuns:a.example:5349": false, "stun:[2001:db8::1]:3478": false,
+	} {
+		_, err := Check(Config{ICEServers: []node.ICEServer{{URLs: []string{url}}}})
+		if strings.Contains(fmt.Sprint(err), "browsers refuse") != refused {
+			t.Errorf("%s: got %v", url, err)
 		}
 	}
 }

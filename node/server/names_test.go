@@ -13,13 +13,14 @@ const forbidden = "name-forbidden"
 // Each case has a fresh node, as after a restart: the name's owner has never connected.
 func TestWhoMayRegisterAName(t *testing.T) {
 	shop := "users: [{name: shop, names: [till-*], keys: [" + strings.Repeat("a", 32) + "]}]\n"
+	open := shop + "auth: {anonymous: true}"
 	rooms, all := token("alice", fields{"names": []string{"room-*"}}), token("root", fields{"names": []string{"*"}})
 	for _, c := range []struct{ config, token, name, want string }{
 		{"", "", "alice", ok},
 		{"", "", "destinations", "reserved for the node"},
-		{shop, "", "alice", ok},
-		{shop, "", "shop", forbidden},
-		{shop, "", "till-1", forbidden},
+		{open, "", "alice", ok},
+		{open, "", "shop", forbidden},
+		{open, "", "till-1", forbidden},
 		{withGuests, "", "alice", forbidden},
 		{withGuests, "", "guest-1", ok},
 		{withGuests, token("bob", nil), "alice", forbidden},

@@ -59,7 +59,9 @@ func TestSilentSocketsAreLimitedOnEveryProtocol(t *testing.T) {
 }
 
 func TestPendingSocketsCountByTheAddressBehindAProxy(t *testing.T) {
-	n := start(t, onePending, func(c *Config) { c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} })
+	n := start(t, onePending, withAnonymous, func(c *Config) {
+		c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
+	})
 	dial := func(client string) error {
 		conn, _, err := websocket.Dial(t.Context(), n.URL(), &websocket.DialOptions{
 			Subprotocols: []string{"mqtt"}, HTTPHeader: http.Header{"X-Forwarded-For": {client}},

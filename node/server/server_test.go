@@ -165,7 +165,7 @@ func TestMountedInAnotherHTTPServer(t *testing.T) {
 func TestCheckRefusesFaultySettings(t *testing.T) {
 	for yaml, want := range map[string]string{
 		"auth:\n  jwt:\n    secret: short":          "line 3: auth.jwt.secret: the secret has 5 bytes",
-		"auth: {jwt: {secret: $SECRET}}":            "It looks like a variable",
+		"auth: {jwt: {secret: $SECRET}}":            "secret looks like a variable",
 		"auth: {jwt: {audience: a}}":                "set secret, publicKey or jwks",
 		"auth: {jwt: {publicKey: node.yaml}}":       "not a PEM file",
 		"auth: {jwt: {jwks: node.yaml}}":            "JSON Web Key Set",
@@ -180,23 +180,6 @@ func TestCheckRefusesFaultySettings(t *testing.T) {
 	} {
 		_, err := Check(Config{ConfigFile: configFile(t, yaml)})
 		contains(t, fmt.Sprint(err), want)
-	}
-}
-
-func TestOpenNodeBeyondLoopbackWarns(t *testing.T) {
-	for _, c := range []struct {
-		config Config
-		warns  bool
-	}{
-		{Config{Listen: anyPort}, false},
-		{Config{Listen: ":8080"}, true},
-		{Config{Listen: anyPort, MQTT: "0.0.0.0:1883"}, true},
-		{Config{Listen: anyPort, PublicURL: "wss://node.example/ws"}, true},
-		{Config{Listen: ":8080", ConfigFile: configFile(t, withTokens)}, false},
-	} {
-		if got := fmt.Sprint(must(Check(c.config))); strings.Contains(got, "open to anyone") != c.warns {
-			t.Errorf("%+v: %s", c.config, got)
-		}
 	}
 }
 

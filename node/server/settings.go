@@ -39,8 +39,11 @@ func loadSettings(c *Config) (*settings, error) {
 			return nil, err
 		}
 	}
+	if err := s.chooseAccess(c); err != nil {
+		return nil, err
+	}
 	if err := s.validate(c); err != nil {
-		return nil, s.locate(c.ConfigFile, s.explain(err))
+		return nil, s.locate(c.ConfigFile, err)
 	}
 	if _, err := os.Stat(s.Node.Key); s.Node.Key != "" && c.clustered() && err != nil {
 		return nil, s.locate(c.ConfigFile,
@@ -89,18 +92,6 @@ func (s *settings) read(file string) error {
 	return nil
 }
 
-// explain adds the warning about the key with which an error begins, if there is one. It tells why a secret such as
-// $NAME is too short.
-func (s *settings) explain(err error) error {
-	key, _, _ := strings.Cut(err.Error(), ": ")
-	for _, warning := range s.Warnings() {
-		if _, cause, found := strings.Cut(warning, key+" "); found {
-			return fmt.Errorf("%w. It %s", err, cause)
-		}
-	}
-	return err
-}
-
 // locate prefixes an error with the file name, and with the line number if the error begins with a configuration key.
 func (s *settings) locate(file string, err error) error {
 	if file == "" {
@@ -116,6 +107,9 @@ func (s *settings) locate(file string, err error) error {
 func (s *settings) validate(c *Config) error {
 	syntax, err := s.Syntax()
 	if err != nil {
+		return err
+	}
+	if err := s.CheckMistakes(syntax); err != nil {
 		return err
 	}
 	resolver, err := destinations.New(c.Domain, s.Config, &broker.Memory{Syntax: syntax})
@@ -188,6 +182,8 @@ func (s *settings) checkLimits() error {
 	return nil
 }
 
+func (s *settings) forbidsAnonymous() bool { return s.Auth.Anonymous != nil && !*s.Auth.Anonymous }
+
 // mayReplace returns an error if the change from old to s needs a restart. That includes removing access restrictions,
 // because a truncated file could otherwise open the node.
 func (s *settings) mayReplace(old *settings) error {
@@ -201,8 +197,11 @@ func (s *settings) mayReplace(old *settings) error {
 			"jsonMessageSize, relayBuffer or sendBuffer needs a restart")
 	case !s.Events.Equal(old.Events):
 		return errors.New("CONFIG_RESTART_NEEDED: changing events needs a restart")
-	case old.Auth.Restricted() && !s.Auth.Restricted():
+	case (old.Auth.JWT != nil || old.forbidsAnonymous()) && s.Auth.JWT == nil && !s.forbidsAnonymous():
 		return errors.New("CONFIG_AUTH_GONE: removing auth.jwt or `anonymous: false` opens the node, which needs a restart")
+	case !old.HasLogins() && !old.IsLocal() && s.IsLocal():
+		return errors.New("CONFIG_AUTH_GONE: removing `anonymous: true` gives the connected clients the permission " +
+			"manage, which needs a restart")
 	case old.Auth.Messaging != nil && s.Auth.Messaging == nil:
 		return errors.New("CONFIG_AUTH_GONE: removing auth.messaging lets everyone message everyone, which needs a restart")
 	}

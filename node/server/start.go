@@ -314,7 +314,7 @@ func (s *Server) openQueues(ctx context.Context) (*queues, error) {
 func (s *Server) acceptClients(ctx context.Context, gate *startupGate, limit int) {
 	pages := s.onlyLocalPages(withConsole(s.config.Console, s.workers.Handler(s.node)))
 	clients := limitUpgrades(s.services.Auth, s.withAPI(ctx, pages))
-	s.handler = s.warnOfDefaultMux(withHealth(s.Ready, behindProxies(s.config.TrustedProxies, clients)))
+	s.handler = s.refuseDefaultMux(withHealth(s.Ready, behindProxies(s.config.TrustedProxies, clients)))
 	metrics := http.NewServeMux()
 	metrics.Handle("GET /metrics", s.MetricsHandler())
 	if s.config.Pprof {

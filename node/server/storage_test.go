@@ -155,7 +155,7 @@ func TestFaultyStorageSettings(t *testing.T) {
 		_, err := Check(c)
 		contains(t, fmt.Sprint(err), want)
 	}
-	warnings := must(Check(member(func(c *Cluster) { c.Listen = ":11" })))
+	warnings := must(Check(member(func(c *Cluster) { c.Listen = "127.0.0.1:11" })))
 	contains(t, fmt.Sprint(warnings), "the port of --cluster-listen")
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/pion/stun/v4"
 
-	"github.com/hyroute/hyroute/internal/mistakes"
 	"github.com/hyroute/hyroute/internal/textfile"
 	"github.com/hyroute/hyroute/node"
 	"github.com/hyroute/hyroute/node/destinations"
@@ -60,7 +59,7 @@ func (e *externalTURN) add(server destinations.TURNServer, keys turnKeys, public
 		return fmt.Errorf("%s is missing; give a URL such as turn:turn.example.org:3478", keys.urls)
 	}
 	for i, url := range server.URLs {
-		if !isTURNURL(url) {
+		if !isICEURL(url) || !isTURN(url) {
 			return fmt.Errorf("%s: TURN URL %d is invalid; expected turn:host:port or turns:host:port, "+
 				"with ?transport=tcp or ?transport=udp at most", keys.urls, i+1)
 		}
@@ -75,9 +74,7 @@ func (e *externalTURN) add(server destinations.TURNServer, keys turnKeys, public
 	if slices.ContainsFunc(public, func(s node.ICEServer) bool { return s.Credential == secret }) {
 		return fmt.Errorf("%s is also a password in --ice, which clients get; remove the user and password there", key)
 	}
-	if warning := mistakes.InSecret(secret); warning != "" {
-		e.warnings = append(e.warnings, key+" "+warning)
-	} else if len(secret) < shortTURNSecret {
+	if len(secret) < shortTURNSecret {
 		const text = "%s has fewer than %d characters, so a client could guess it; make one with `openssl rand -hex 32`"
 		e.warnings = append(e.warnings, fmt.Sprintf(text, key, shortTURNSecret))
 	}
@@ -86,15 +83,13 @@ func (e *externalTURN) add(server destinations.TURNServer, keys turnKeys, public
 	return nil
 }
 
-// isTURNURL reports whether clients can use a URL. A browser refuses its whole list of servers for one that it cannot.
-func isTURNURL(url string) bool {
+// isICEURL reports whether clients can use a URL. A browser refuses its whole list of servers for one that it cannot.
+func isICEURL(url string) bool {
 	uri, err := stun.ParseURI(url)
-	if err != nil || strings.ContainsAny(url, "@,/# \t\n") {
-		return false
-	}
-	isTURN := uri.Scheme == stun.SchemeTypeTURN || uri.Scheme == stun.SchemeTypeTURNS
-	return isTURN && uri.Port > 0 && uri.Port <= 65535
+	return err == nil && !strings.ContainsAny(url, "@,;/# \t\n") && uri.Port > 0 && uri.Port <= 65535
 }
+
+func isTURN(url string) bool { return strings.HasPrefix(strings.ToLower(url), "turn") }
 
 // readTURNSecret returns a server's secret without white space at its ends, and the key that gave it.
 func readTURNSecret(server destinations.TURNServer, keys turnKeys) (secret, key string, err error) {
@@ -140,7 +135,7 @@ func (e *externalTURN) equal(other *externalTURN) bool {
 // publicPasswordWarnings warns if visitors without a login get the password of a TURN server.
 func (c *Config) publicPasswordWarnings(s *settings) []string {
 	hasPassword := func(server node.ICEServer) bool { return server.Credential != "" }
-	if !s.Auth.AllowsAnonymous() || !slices.ContainsFunc(c.ICEServers, hasPassword) {
+	if !s.AllowsAnonymous() || !slices.ContainsFunc(c.ICEServers, hasPassword) {
 		return nil
 	}
 	return []string{"every visitor gets the password in --ice; if it is the TURN server's shared secret, " +

@@ -78,6 +78,9 @@ func NewMachines(network *lan.LAN, c Config) (all Machines, err error) {
 			cmp.Or(c.Releases[i], c.Hyroute), "serve", "--no-web", "--api", "--domain", domain,
 			"--listen", m.IP + httpPort, "--metrics", m.IP + metricsPort,
 		}
+		if c.Releases[i] == "" {
+			node = append(node, "--anonymous")
+		}
 		if c.NATSServer == "" {
 			m.install(append(node, "--data", data,
 				"--cluster", all.list("%s"+routePort), "--cluster-listen", m.IP+routePort, "--cluster-secret", secret))

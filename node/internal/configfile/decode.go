@@ -12,15 +12,15 @@ import (
 	"github.com/hyroute/hyroute/internal/mistakes"
 )
 
-// A Report holds the line numbers and warnings that Decode collects.
+// A Report says how the values were written, by their paths, such as users[0].name.
 type Report struct {
-	Lines    map[string]int // line numbers by the path of each value, such as users[0].name
-	Warnings []string
+	Lines    map[string]int
+	Verbatim map[string]bool // the value has the tag !!str, so it is meant even if it looks like a mistake
 }
 
 // Decode decodes YAML into the struct that target points to. After an error, the struct may be partly filled.
 func Decode(data []byte, target any) (Report, error) {
-	report := Report{Lines: map[string]int{}}
+	report := Report{Lines: map[string]int{}, Verbatim: map[string]bool{}}
 	root, err := readTree(data)
 	if err == nil {
 		err = field{report: &report}.decode(root, reflect.ValueOf(target).Elem())
@@ -52,19 +52,16 @@ func (f field) fail(v *value, format string, args ...any) error {
 	return errorAt(v.line, "%s: %s", f.path, fmt.Sprintf(format, args...))
 }
 
-func (f field) warn(v *value, format string, args ...any) {
-	f.report.Warnings = append(f.report.Warnings, f.fail(v, format, args...).Error())
-}
-
 func (f field) decode(v *value, to reflect.Value) error {
 	f.report.Lines[f.path] = v.line
+	if v.style == tagged {
+		f.report.Verbatim[f.path] = true
+	}
 	if v.kind == null {
-		switch empty := f.tag.Get("empty"); {
-		case f.required, strings.HasPrefix(empty, "refuse"):
+		// The default may be more permissive than the value that the author meant to write.
+		hasDefault := to.Kind() == reflect.Pointer || to.Kind() == reflect.Bool || to.CanInt() || to.CanFloat()
+		if hasDefault || f.required || f.tag.Get("empty") != "" {
 			return f.fail(v, "the value is missing; give one or remove the key (%s)", quoteHint)
-		case empty == "warn", to.Kind() == reflect.Pointer, to.Kind() == reflect.Bool, to.CanInt(), to.CanFloat():
-			// Warn, because the default may be more permissive than the value that the author meant to write.
-			f.warn(v, "the value is blank, so the default applies")
 		}
 		return nil
 	}
@@ -182,7 +179,7 @@ func (f field) decodeList(v *value, to reflect.Value) error {
 	if v.kind == scalar && v.text != "" && !strings.ContainsAny(v.text, ",; \n") {
 		items = []*value{v}
 		if v.style == unmarked && v.text[0] == '-' {
-			f.warn(v, `the "-" is part of the value; put a space after it to start a list item`)
+			return f.fail(v, `the "-" is part of the value; put a space after it to start a list item`)
 		}
 	} else if v.kind != list {
 		return f.fail(v, `expected a list ([a, b], or one "- " line per item), got %s`, v.kind)
@@ -194,24 +191,27 @@ func (f field) decodeList(v *value, to reflect.Value) error {
 		if err := at.decode(item, to.Index(i)); err != nil {
 			return err
 		}
-		at.checkItem(item)
+		if err := at.checkItem(item); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// checkItem warns of a list item that seems to be several. It is not split, because a name may hold any character.
-func (f field) checkItem(item *value) {
+// checkItem refuses a list item that seems to be several. It is not split, because a name may hold any character.
+func (f field) checkItem(item *value) error {
 	if item.kind != scalar || item.style == tagged {
-		return
+		return nil
 	}
-	warning := mistakes.InItem(item.text)
+	mistake := mistakes.InItem(item.text)
 	if item.style == quoted {
-		warning = mistakes.InPhrase(item.text)
+		mistake = mistakes.InPhrase(item.text)
 	}
-	if warning != "" {
-		f.warn(item, "the value %s; give each item its own entry or ${VARIABLE}, or put !!str before a value that is "+
-			"meant as it is", warning)
+	if mistake == "" {
+		return nil
 	}
+	return f.fail(item, "the value %s; give each item its own entry or ${VARIABLE}, or put !!str before a value that "+
+		"is meant as it is", mistake)
 }
 
 func (f field) decodeScalar(text string, to reflect.Value) error {

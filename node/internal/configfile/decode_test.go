@@ -1,6 +1,7 @@
 package configfile
 
 import (
+	"fmt"
 	"reflect"
 	"strings"
 	"testing"
@@ -117,20 +118,16 @@ func TestRefusalsNameLineAndCause(t *testing.T) {
 	}
 }
 
-func TestBlankOptionalValuesCauseWarnings(t *testing.T) {
-	var got sample
-	report, err := Decode([]byte("count:\nname:\nopen: ~\nsize: 1\ntrim:"), &got)
-	want := []string{
-		"line 1: count: the value is blank, so the default applies",
-		"line 3: open: the value is blank, so the default applies",
-		"line 5: trim: the value is blank, so the default applies",
-	}
-	if err != nil || !reflect.DeepEqual(got, sample{Size: 1}) || !reflect.DeepEqual(report.Warnings, want) {
-		t.Errorf("got %+v, %q, %v", got, report.Warnings, err)
+func TestABlankValueIsRefusedIfItsDefaultMayBeUnwanted(t *testing.T) {
+	for key, refused := range map[string]bool{"count:": true, "open: ~": true, "trim:": true, "name:": false} {
+		_, err := Decode([]byte("size: 1\n"+key), &sample{})
+		if strings.HasPrefix(fmt.Sprint(err), "line 2: ") != refused {
+			t.Errorf("%q: got %v", key, err)
+		}
 	}
 }
 
-func TestItemsThatSeemToBeSeveralCauseWarnings(t *testing.T) {
+func TestItemsThatSeemToBeSeveralAreRefused(t *testing.T) {
 	t.Setenv("TWO", "a b")
 	for text, want := range map[string]string{
 		`names: [x, "a,b"]`:       "line 1: names[1]: the value is one item, although it holds ','",
@@ -142,10 +139,9 @@ func TestItemsThatSeemToBeSeveralCauseWarnings(t *testing.T) {
 		`names: [!!str "a, b"]`:   "",
 		"names:\n- !!str ${TWO}":  "",
 	} {
-		report, err := Decode([]byte(text), &sample{})
-		got := strings.Join(report.Warnings, "\n")
-		if err != nil || !strings.Contains(got, want) || want == "" && got != "" {
-			t.Errorf("%q: got %q, %v; want %q", text, got, err, want)
+		_, err := Decode([]byte(text), &sample{})
+		if !strings.Contains(fmt.Sprint(err), want) || want == "" && err != nil {
+			t.Errorf("%q: got %v, want %q", text, err, want)
 		}
 	}
 }

@@ -7,10 +7,10 @@
 //
 // Struct tags:
 //
-//	yaml:"key"        the key; ",inline" merges a struct's keys into its parent
-//	unit:"bytes"      an integer that also accepts 64MiB
-//	unit:"ms"         an integer of milliseconds that also accepts 5s
-//	empty:"refuse"    the key must have a value if it is present; "refuse-all" extends that to nested keys
-//	empty:"warn"      a blank value causes a warning, as it does for every number and boolean
-//	shorthand:"true"  a single value in place of the struct sets this field
+//	yaml:"key"          the key; ",inline" merges a struct's keys into its parent
+//	unit:"bytes"        an integer that also accepts 64MiB
+//	unit:"ms"           an integer of milliseconds that also accepts 5s
+//	empty:"refuse"      the key must have a value if it is present, as numbers and booleans must
+//	empty:"refuse-all"  so must all nested keys
+//	shorthand:"true"    a single value in place of the struct sets this field
 package configfile

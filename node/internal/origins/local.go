@@ -42,20 +42,35 @@ func originOf(r *http.Request) (*url.URL, error) {
 // loopback, and a page of that name then has the node's origin (DNS rebinding). domain is the operator's own name.
 func HasLocalName(r *http.Request, domain string) bool {
 	name := hostname(r.Host)
+	isCertified := r.TLS != nil
+	return !isPublicName(name) || isCertified || name == hostname(domain)
+}
+
+func isPublicName(name string) bool {
 	_, err := netip.ParseAddr(name)
 	isAddress := err == nil
 	isPrivate := !strings.Contains(name, ".") || strings.HasSuffix(name, ".internal") // as in host.docker.internal
-	isCertified := r.TLS != nil
-	return isLoopback(name) || isAddress || isPrivate || isCertified || name == hostname(domain)
+	return !isLoopback(name) && !isAddress && !isPrivate
+}
+
+// MayBeProxied reports whether a request has any sign of a proxy that publishes the node. A development server that
+// passes requests on unchanged, from a local name, leaves none.
+func MayBeProxied(r *http.Request) bool {
+	namesAnotherServer := localAddress(r).IsValid() && isPublicName(hostname(r.Host)) && !namesOwnPort(r)
+	return isRelayed(r) || isForwarded(r) || namesAnotherServer
+}
+
+// isRelayed looks for the signs of a proxy that no page can set.
+func isRelayed(r *http.Request) bool { return r.Header.Get("Via") != "" || !r.ProtoAtLeast(1, 1) }
+
+func isForwarded(r *http.Request) bool {
+	return slices.ContainsFunc(forwardingHeaders, func(name string) bool { return r.Header.Get(name) != "" })
 }
 
 // IsProxied reports whether a request shows that it came through a proxy, in a way that a page cannot imitate.
 func IsProxied(r *http.Request) bool {
-	if r.Header.Get("Via") != "" || !r.ProtoAtLeast(1, 1) {
-		return true
-	}
-	forwarded := slices.ContainsFunc(forwardingHeaders, func(name string) bool { return r.Header.Get(name) != "" })
-	if forwarded && IsWebSocket(r) {
+	forwarded := isForwarded(r)
+	if isRelayed(r) || forwarded && IsWebSocket(r) {
 		return true
 	}
 	// A page can add forwarding headers to a fetch, but its browser names the port that it dials.
@@ -68,6 +83,11 @@ func IsWebSocket(r *http.Request) bool { return r.Header.Get("Sec-Websocket-Key"
 
 // ArrivedOnLoopback reports whether the connection of a request was made to a loopback address.
 func ArrivedOnLoopback(r *http.Request) bool { return localAddress(r).Addr().IsLoopback() }
+
+// ArrivedBeyondLoopback reports whether it was made to another IP address. A Unix socket is neither.
+func ArrivedBeyondLoopback(r *http.Request) bool {
+	return localAddress(r).IsValid() && !ArrivedOnLoopback(r)
+}
 
 func localAddress(r *http.Request) netip.AddrPort {
 	if at, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr); ok {

@@ -24,6 +24,9 @@ func whyNoUsers(resolver *destinations.Resolver, c *call, use destinations.Use) 
 	syntax := resolver.Syntax()
 	user := c.caller.login.User()
 	all := destinations.AllUsers(syntax)
+	if user == nil && !resolver.Allows(nil, use, all) {
+		return fmt.Sprintf("anonymous callers have the permission %s only on a local node", use)
+	}
 	if user.AllowsAny(use, all, syntax) {
 		return ""
 	}

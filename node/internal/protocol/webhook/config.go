@@ -31,17 +31,11 @@ type Config struct {
 	keys        keys
 	concurrency int
 	timeout     time.Duration
-	warnings    []string
+	warning     string
 }
 
-// Warnings lists the settings that Load accepted but that may be mistakes. Each warning starts with the setting's key.
-func (c *Config) Warnings() []string { return c.warnings }
-
-func (c *Config) warn(key, warning string) {
-	if warning != "" {
-		c.warnings = append(c.warnings, key+": "+warning)
-	}
-}
+// Warning says why the source may not be the one that was meant, or returns "". It starts with the setting's key.
+func (c *Config) Warning() string { return c.warning }
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{0,63}$`)
 
@@ -68,8 +62,8 @@ func Load(c *destinations.Config, resolver *destinations.Resolver) ([]*Config, e
 		if slices.ContainsFunc(all, func(other *Config) bool { return other.name == config.name }) {
 			return nil, fmt.Errorf("%s.name: %q is listed twice", path, config.name)
 		}
-		for n, warning := range config.warnings {
-			config.warnings[n] = path + "." + warning
+		if warning := resolver.WebhookWarning(config.from); warning != "" {
+			config.warning = path + ".from: " + warning
 		}
 		all = append(all, config)
 	}
@@ -94,7 +88,9 @@ func load(w destinations.Webhook, resolver *destinations.Resolver, written func(
 	if c.from, err = resolver.WebhookSource(from); err != nil {
 		return nil, fmt.Errorf("from: %w", err)
 	}
-	c.warn("from", resolver.WebhookWarning(from, c.from))
+	if err := resolver.CheckWebhookSource(from, c.from); err != nil {
+		return nil, fmt.Errorf("from: %w", err)
+	}
 	if err := checkURL(c.url); err != nil {
 		return nil, fmt.Errorf("url: %w", err)
 	}
@@ -133,11 +129,10 @@ func (c *Config) loadKeys(w destinations.Webhook) error {
 		key = "secretFile"
 		text = string(data)
 	}
-	all, warning, err := parseSecrets(text)
+	all, err := parseSecrets(text)
 	if err != nil {
 		return fmt.Errorf("%s: %w; make one with `echo whsec_$(openssl rand -base64 32)`", key, err)
 	}
 	c.keys = all
-	c.warn(key, warning)
 	return nil
 }

@@ -3,6 +3,7 @@ package webhook
 import (
 	"bytes"
 	"encoding/base64"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -98,23 +99,23 @@ func TestSecretsMayBeWrappedAndHaveComments(t *testing.T) {
 		"# rotated in May, by Ann\r" + testSecret + " # current\n":  {short},
 		"#whsec_" + text + "\n// the new one\n" + testSecret + "\n": {short},
 	} {
-		got, warning, err := parseSecrets(input)
-		if !slices.EqualFunc(got, want, bytes.Equal) || warning != "" || err != nil {
-			t.Errorf("%q: got %q, %q and %v, want %q", input, got, warning, err, want)
+		got, err := parseSecrets(input)
+		if !slices.EqualFunc(got, want, bytes.Equal) || err != nil {
+			t.Errorf("%q: got %q and %v, want %q", input, got, err, want)
 		}
 	}
 	for _, input := range []string{"# " + testSecret, testSecret + " " + text[64:], "whsec_" + text[:64] + " old"} {
-		if got, _, err := parseSecrets(input); err == nil {
+		if got, err := parseSecrets(input); err == nil {
 			t.Errorf("%q: got %q, want an error", input, got)
 		}
 	}
-	got, warning, err := parseSecrets("whsec_" + text[:64] + "\n" + text[:64])
-	if len(got) != 2 || !strings.Contains(warning, "read as 2 secrets") {
-		t.Errorf("two full lines: got %q, %q and %v", got, warning, err)
+	got, err := parseSecrets("whsec_" + text[:64] + "\n" + text[:64])
+	if !strings.Contains(fmt.Sprint(err), "may be 2 secrets") {
+		t.Errorf("two full lines: got %q and %v", got, err)
 	}
 }
 
-func TestASourceThatIsProbablyMisspelledGetsAWarning(t *testing.T) {
+func TestASourceThatIsProbablyMisspelledIsNamed(t *testing.T) {
 	const others = "events: {publish: [logs]}\naddresses: ['queue:///orders']\naddressSettings: [{match: 'news.#'}]\n"
 	for from, want := range map[string]string{
 		"topic:///sensors/kitchen/temp":    "write topic:///sensors.kitchen.temp",
@@ -139,13 +140,15 @@ func TestASourceThatIsProbablyMisspelledGetsAWarning(t *testing.T) {
 		"queue:///a%2fb%2Cc%20d":           "",
 	} {
 		all, err := loadText(others + "webhooks:" + hookFor("a", from))
-		if err != nil {
-			t.Errorf("%s: %v", from, err)
-			continue
+		if (err == nil) != (want == "" || strings.HasPrefix(want, "does not match")) {
+			t.Errorf("%s: only the letter case may be a mere warning, got %v", from, err)
 		}
-		got := strings.Join(all[0].Warnings(), "\n")
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = all[0].Warning()
+		}
 		if strings.HasPrefix(got, "webhooks[0].from: ") != (want != "") || !strings.Contains(got, want) {
-			t.Errorf("%s: got the warning %q, want %q", from, got, want)
+			t.Errorf("%s: got %q, want %q", from, got, want)
 		}
 	}
 }

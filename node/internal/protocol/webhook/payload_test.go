@@ -72,7 +72,7 @@ func TestDeadLettersOfOnePublicationHaveTheirOwnIDs(t *testing.T) {
 // The expected values are from the Python library standardwebhooks.
 func TestSignature(t *testing.T) {
 	other := base64.StdEncoding.EncodeToString([]byte(strings.Repeat("k", 24)))
-	all, _, err := parseSecrets(testSecret + "\r\n" + other + "\n")
+	all, err := parseSecrets(testSecret + "\r\n" + other + "\n")
 	if err != nil {
 		t.Fatal(err)
 	}

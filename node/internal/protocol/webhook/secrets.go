@@ -20,24 +20,24 @@ const (
 // if white space follows.
 var comment = regexp.MustCompile(`(?m)(#|(^|[ \t])//[ \t])[^\r\n]*`)
 
-// parseSecrets reads secrets separated by white space or commas. Its warning and its errors reveal no part of them.
-func parseSecrets(text string) (all keys, warning string, err error) {
+// parseSecrets reads secrets separated by white space or commas. Its errors reveal no part of them.
+func parseSecrets(text string) (all keys, err error) {
 	secrets, ambiguous := unwrap(strings.FieldsFunc(comment.ReplaceAllString(text, ""), separatesSecrets))
 	for _, secret := range secrets {
 		key, err := decodeSecret(secret)
 		if err != nil {
-			return nil, "", err
+			return nil, err
 		}
 		all = append(all, key)
 	}
 	if all == nil {
-		return nil, "", errors.New("there is no secret in it")
+		return nil, errors.New("there is no secret in it")
 	}
 	if ambiguous {
-		warning = fmt.Sprintf("it is read as %d secrets, but looks like one that was wrapped; a secret has at most %d "+
+		return nil, fmt.Errorf("it may be %d secrets, or one that was wrapped; a secret has at most %d "+
 			"bytes. If there are several, begin each with %s", len(all), maxKeyBytes, secretPrefix)
 	}
-	return all, warning, nil
+	return all, nil
 }
 
 func separatesSecrets(r rune) bool { return unicode.IsSpace(r) || r == ',' }

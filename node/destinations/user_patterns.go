@@ -36,24 +36,12 @@ func hasLoneBackslash(word string, s address.Syntax) bool {
 	return strings.Contains(unpaired, `\`) && !isWildcard(word[1:], s)
 }
 
-// patternWarnings returns the UserPatternWarning of each configured permission that has one.
-func (c *Config) patternWarnings() (all []string) {
-	syntax, err := c.Syntax()
-	if err != nil {
-		return nil
-	}
-	check := func(path string, rights []Right) {
-		for i, r := range rights {
-			if warning := UserPatternWarning(r.Pattern, syntax); warning != "" {
-				all = append(all, fmt.Sprintf("%s.rights[%d]: %s", path, i, warning))
-			}
+// checkUserPatterns refuses a configured permission that has a UserPatternWarning.
+func checkUserPatterns(path string, rights []Right, s address.Syntax) error {
+	for i, r := range rights {
+		if mistake := UserPatternWarning(r.Pattern, s); mistake != "" {
+			return fmt.Errorf("%s.rights[%d]: %s", path, i, mistake)
 		}
 	}
-	for i, u := range c.Users {
-		check(fmt.Sprintf("users[%d]", i), u.Rights)
-	}
-	for i, g := range c.Auth.Grants {
-		check(fmt.Sprintf("auth.grants[%d]", i), g.Rights)
-	}
-	return all
+	return nil
 }
