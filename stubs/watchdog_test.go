@@ -203,7 +203,8 @@ func TestDeadSocketIsReplacedByItsSpare(t *testing.T) {
 		var sockets atomic.Int32
 		n, events := newScripted(t, func(p *peer) {
 			first := sockets.Add(1) == 1
-			if p.handshake(testDomain); first {
+			p.handshake(testDomain)
+			if first {
 				p.open(taken)
 			}
 			p.answerProbes(&mute) // and the re-open
@@ -235,7 +236,8 @@ func TestABusyRestartedNodeGetsNoSpareSocket(t *testing.T) {
 		var sockets atomic.Int32
 		n, events := newScripted(t, func(p *peer) {
 			first := sockets.Add(1) == 1
-			if p.handshake(testDomain); first {
+			p.handshake(testDomain)
+			if first {
 				p.open(taken)
 				return
 			}
@@ -249,7 +251,8 @@ func TestABusyRestartedNodeGetsNoSpareSocket(t *testing.T) {
 		n.Connect()
 		next[Opened](t, events)
 		n.current().watchdog.expectAnswer() // as after a send
-		if time.Sleep(4 * time.Second); sockets.Load() != 2 {
+		time.Sleep(4 * time.Second)
+		if sockets.Load() != 2 {
 			t.Errorf("%d sockets, want one before the restart and one after", sockets.Load())
 		}
 	})

@@ -119,7 +119,8 @@ func TestConcurrentUseOfAPagedQueue(t *testing.T) {
 	all.Go(func() {
 		for n := count / 2; n < count; n++ {
 			m := numbered(queueAt("q"), n, 100)
-			if m.SetPriority(n % 3); f.Stage(m) != nil {
+			m.SetPriority(n % 3)
+			if f.Stage(m) != nil {
 				t.Error("a send was refused")
 			}
 		}

@@ -272,7 +272,8 @@ func runTwin(t *testing.T, seed uint64, log *journaltest.Log, window, restarts i
 					stubs = max(stubs, q.checkPages(t))
 				}
 			}
-			if w.must(w.Sync()); log != nil {
+			w.must(w.Sync())
+			if log != nil {
 				w.resources().journal.Close()
 				w.Unload()
 			}

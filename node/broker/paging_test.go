@@ -43,7 +43,8 @@ func (f fixture) sendRange(to address.Destination, first, end, size int, changes
 		for _, change := range changes {
 			change(m)
 		}
-		if f.must(f.Stage(m)); n%64 == 0 {
+		f.must(f.Stage(m))
+		if n%64 == 0 {
 			f.must(f.Sync())
 		}
 	}

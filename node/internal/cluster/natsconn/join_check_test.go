@@ -78,7 +78,8 @@ func TestAStartingMemberRemovesTheVoteOfAStoppedNonMember(t *testing.T) {
 	}
 	want := []string{peerID("a"), peerID("b"), peerID("c")}
 	slices.Sort(want)
-	if slices.Sort(voters); !slices.Equal(voters, want) {
+	slices.Sort(voters)
+	if !slices.Equal(voters, want) {
 		t.Errorf("the voters are %q, want %q", voters, want)
 	}
 }

@@ -59,7 +59,8 @@ func TestLargeWillsCountAgainstTheQuota(t *testing.T) {
 		synctest.Wait()
 		n.expectConnack("second", 14_900, packets.CodeSuccess)
 		n.expectConnack("small", 500, packets.CodeSuccess)
-		if n.crash(); len(n.Broker.Admission().Quotas.Totals()) > 0 {
+		n.crash()
+		if len(n.Broker.Admission().Quotas.Totals()) > 0 {
 			t.Error("the published wills still count")
 		}
 	})

@@ -29,7 +29,8 @@ func TestAPositionThatWasSavedShiftedContinues(t *testing.T) {
 		a, payload, err := n.Read(&q, unlimited)
 		check(t, err)
 		records, err := roomwire.ReadLogRecords(payload)
-		if check(t, err); a.LogPosition != q.LogPosition || len(records) == 0 || records[0].First != 4 {
+		check(t, err)
+		if a.LogPosition != q.LogPosition || len(records) == 0 || records[0].First != 4 {
 			t.Errorf("got %+v at %+v", records, a.LogPosition)
 		}
 	})

@@ -40,7 +40,8 @@ func TestSnapshotsInParts(t *testing.T) {
 	send := func(i int, wantOffset int, wantReplaced bool) {
 		t.Helper()
 		replaced, err := n.sendPart(requests[i], large([]string{"A", "B"}[i]))
-		if check(t, err); requests[i].Offset != wantOffset || replaced != wantReplaced {
+		check(t, err)
+		if requests[i].Offset != wantOffset || replaced != wantReplaced {
 			t.Fatalf("snapshot %d: offset %d, replaced %v", i, requests[i].Offset, replaced)
 		}
 	}
@@ -268,14 +269,16 @@ func TestOpensFormat2(t *testing.T) {
 	check(t, n.append("document", 7, 1, "a", "b")) // their batch was replaced
 	fails(t, n.append("document", 9, 1, strings.Repeat("x", 980)), ErrFull)
 	v, err := n.tryRead("document", roomwire.LogPosition{Run: 557044942692564, Index: 4})
-	if check(t, err); !slices.Equal(v.entries, []string{"e"}) {
+	check(t, err)
+	if !slices.Equal(v.entries, []string{"e"}) {
 		t.Errorf("after a position of the first run: %q", v.entries)
 	}
 	_, err = n.tryRead("private", roomwire.LogPosition{})
 	fails(t, err, ErrWrongSecret)
 	q := roomwire.LogRequest{Do: roomwire.LogRead, Room: "private", Check: "c0ffee"}
 	_, payload, err := n.Read(&q, func(int) error { return nil })
-	if check(t, err); !strings.HasSuffix(string(payload), "\x05\x01\x03bob\x07\x06sealed") || !n.log("private").whole {
+	check(t, err)
+	if !strings.HasSuffix(string(payload), "\x05\x01\x03bob\x07\x06sealed") || !n.log("private").whole {
 		t.Errorf("the private log has %q", payload)
 	}
 	n.checkEmpty("document", "chat", "private")
