@@ -298,7 +298,7 @@ export class DestinationService implements Layer {
       message.posted = true;
       return concat([line({ ...head, id }), body]);
     };
-    return this.#requests.repeat(at, { due, signal, encode, pause: () => sleep(this.#port, retryDelay) });
+    return this.#requests.repeat(at, { due, signal, encode });
   }
 
   async #post(at: string, head: Head, body: Uint8Array, message: Outgoing): Promise<void> {
