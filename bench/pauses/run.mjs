@@ -37,7 +37,7 @@ async function startBare() {
 /** @param {string} checkout */
 async function startNode(checkout) {
   const listen = `${host}:${await freePort()}`;
-  const env = { HYROUTE_ANONYMOUS: "true" }; // not a flag, which a release that is compared may lack
+  const env = { ...process.env, HYROUTE_ANONYMOUS: "true" }; // not a flag, which a release that is compared may lack
   await new Node(["--no-web", "--listen", listen], { program: `${checkout}/bin/hyroute`, env }).start();
   return { url: `ws://${listen}/ws`, checkout };
 }
