@@ -15,6 +15,7 @@ import (
 
 // A link that leads nowhere tells a reader that nobody reads these pages.
 func TestLinksLeadSomewhere(t *testing.T) {
+	headingsOf := map[string][]string{}
 	link := regexp.MustCompile(`\]\(([^)\s#]*)(?:#([^)\s]*))?\)`)
 	for _, name := range files(t) {
 		if path.Ext(name) != ".md" {
@@ -31,7 +32,12 @@ func TestLinksLeadSomewhere(t *testing.T) {
 			}
 			if _, err := os.Stat(target); err != nil {
 				t.Errorf("%s: nothing is at %s", name, m[1])
-			} else if heading != "" && !slices.Contains(headings(t, target), heading) {
+				continue
+			}
+			if heading != "" && headingsOf[target] == nil {
+				headingsOf[target] = headings(t, target)
+			}
+			if heading != "" && !slices.Contains(headingsOf[target], heading) {
 				t.Errorf("%s: %s has no heading #%s", name, target, heading)
 			}
 		}
