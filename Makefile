@@ -184,8 +184,10 @@ $(PYTHON_TOOLS)/mypy: examples/editor/backend/requirements.txt
 ## Tests
 
 # The race detector has nothing to find in the sequential packages. The others with a target of their own are left out.
-sequential := . ./runtime/... ./scenarios/... ./wasm/... ./internal/corpus ./internal/door
+sequential := . ./runtime/... ./scenarios/... ./wasm/... ./internal/congestion ./internal/corpus ./internal/door
 concurrent = $$(go list ./... | grep -vxF "$$(go list $(sequential) ./compat ./e2e/internal/soak/endurance)")
+# Their integration tests run in virtual time, so they can wait for the processors.
+virtual = $$(go list ./node/internal/tests/crowdtest ./node/internal/tests/slowlinktest)
 # These allocate much and keep little.
 check unit-sequential integration-sequential: export GOGC = 400
 
@@ -212,29 +214,35 @@ unit-web: build
 test-all: test ## run those and all integration tests
 	@$(MAKE) test-rest
 
-# The end-to-end cases need the processors at once but seldom, so only work without time limits runs beside them.
-# The parts with -j1 each fill two cores, so overlapping them would only make their tests time out.
+# The end-to-end cases need the processors at once but seldom, so only work without time limits runs beside them. What
+# is left of that work fills the pauses of the later parts. The parts with -j1 would make each other's tests time out.
 test-rest: export TIER = integration
 test-rest: bin/logs/unit-concurrent.json
 test-rest: needs-clients needs-filesystems needs-monitoring needs-turn test-tools workerd bin/image/index.json
 	@status=0; \
-	$(MAKE) -k -j2 timed-e2e $(addprefix idle-,integration-sequential test-32bit integration-binaries) || status=1; \
-	$(MAKE) -k -j2 MODE=durable $(addprefix timed-,package interop edge scenarios monitoring) || status=1; \
-	$(MAKE) -k -j1 $(addprefix timed-,guides compat endurance integration-concurrent integration-web) && exit $$status
+	$(MAKE) -k -j1 $(addprefix idle-,integration-virtual integration-sequential test-32bit) & \
+	$(MAKE) -k -j2 timed-e2e idle-integration-binaries || status=1; \
+	$(MAKE) -k -j2 MODE=durable $(addprefix timed-,edge package endurance interop compat scenarios monitoring) || status=1; \
+	$(MAKE) -k -j1 $(addprefix timed-,guides integration-concurrent integration-web) || status=1; \
+	wait $$! && exit $$status
 
 bin/logs/unit-%.json: bin/gotest $(go_sources) $(wildcard *.go) $(call sources,e2e scenarios wasm,-name '*.go')
 	@$(MAKE) unit-$* TIER=unit
 
 # Each runs the tests that its unit-… target has skipped.
 integration-concurrent: bin/logs/unit-concurrent.json test-tools needs-filesystems needs-turn
-	bin/gotest -log bin/logs/$@.json -skipped-in $< -reuse "$(concurrent)" -- -timeout 20m
+	bin/gotest -log bin/logs/$@.json -skipped-in $< -reuse "$(concurrent)" \
+	  -only "$$(grep -vxF "$(virtual)" <<<"$(concurrent)")" -- -timeout 20m
+
+integration-virtual: bin/logs/unit-concurrent.json
+	bin/gotest -log bin/logs/$@.json -skipped-in $< -only "$(virtual)" -- -timeout 40m
 
 # Builds the binaries of integration-concurrent ahead, while the processors have room.
 integration-binaries: bin/logs/unit-concurrent.json
 	bin/gotest -build -skipped-in $< -reuse "$(concurrent)"
 
 integration-sequential: bin/logs/unit-sequential.json
-	bin/gotest -log bin/logs/$@.json -skipped-in $< -- -timeout 40m
+	bin/gotest -log bin/logs/$@.json -skipped-in $< -- -timeout 60m
 	cd bench && go test -vet=off ./...
 
 integration-web: test-tools

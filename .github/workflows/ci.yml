@@ -21,7 +21,7 @@ jobs:
         node: ["20"]
         targets:
           - check
-          - test integration-concurrent integration-sequential RACE=1
+          - test integration-concurrent integration-virtual integration-sequential RACE=1
           - integration-web guides
           - edge compat scenarios monitoring test-32bit TIER=integration
           - interop package MODE=durable TIER=integration

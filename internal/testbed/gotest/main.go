@@ -2,7 +2,7 @@
 // ran. With -skipped-in it runs just the integration tests that the log of a unit run shows as skipped, so that the two
 // runs together play each test once.
 //
-//	gotest -log FILE [-skipped-in FILE] [-reuse PACKAGES] -- [arguments of go test]
+//	gotest -log FILE [-skipped-in FILE [-only PACKAGES]] [-reuse PACKAGES] -- [arguments of go test]
 //	gotest -build -skipped-in FILE -reuse PACKAGES
 package main
 
@@ -27,6 +27,7 @@ const packagesAtOnce = 3
 func main() {
 	logFile := flag.String("log", "bin/logs/go.json", "where to write the events")
 	unitLog := flag.String("skipped-in", "", "the log of a unit run")
+	only := flag.String("only", "", "with -skipped-in, the import paths whose tests to run (default: all)")
 	reused := flag.String("reuse", "", "import paths to test, whose binaries are kept in bin/tests for the next run")
 	buildOnly := flag.Bool("build", false, "only build the binaries that a run with -skipped-in and -reuse needs")
 	flag.Parse()
@@ -34,7 +35,7 @@ func main() {
 	if *buildOnly {
 		err = buildSkipped(*unitLog, strings.Fields(*reused))
 	} else {
-		err = run(*logFile, *unitLog, flag.Args(), strings.Fields(*reused)...)
+		err = run(*logFile, selection{*unitLog, strings.Fields(*only), strings.Fields(*reused)}, flag.Args())
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "FAILED:", err)
@@ -42,7 +43,13 @@ func main() {
 	}
 }
 
-func run(logFile, unitLog string, args []string, reused ...string) error {
+// A selection holds the flags that choose the tests. With the zero value, the arguments of go test do.
+type selection struct {
+	unitLog      string
+	only, reused []string
+}
+
+func run(logFile string, s selection, args []string) error {
 	if err := os.MkdirAll(filepath.Dir(logFile), 0o777); err != nil {
 		return err
 	}
@@ -54,10 +61,10 @@ func run(logFile, unitLog string, args []string, reused ...string) error {
 	r := newReport(os.Stdout, log)
 	r.verbose = slices.Contains(args, "-v")
 	switch {
-	case unitLog != "":
-		err = runSkipped(r, unitLog, args, foldersOf(reused))
-	case len(reused) > 0:
-		err = runReusing(r, reused, args)
+	case s.unitLog != "":
+		err = runSkipped(r, s, args)
+	case len(s.reused) > 0:
+		err = runReusing(r, s.reused, args)
 	default:
 		err = goTest(r, args)
 	}
@@ -101,8 +108,8 @@ func readUnitLog(name string) (*report, error) {
 	return unit, unit.read(file)
 }
 
-func runSkipped(r *report, unitLog string, args []string, kept folders) error {
-	unit, err := readUnitLog(unitLog)
+func runSkipped(r *report, s selection, args []string) error {
+	unit, err := readUnitLog(s.unitLog)
 	if err != nil {
 		return err
 	}
@@ -110,6 +117,10 @@ func runSkipped(r *report, unitLog string, args []string, kept folders) error {
 	if len(skipped) == 0 { // that run had a higher tier
 		r.results = unit.results
 	}
+	if len(s.only) > 0 {
+		maps.DeleteFunc(skipped, func(name string, _ []string) bool { return !slices.Contains(s.only, name) })
+	}
+	kept := foldersOf(s.reused)
 	mostTestsFirst := func(a, b string) int { return len(skipped[b]) - len(skipped[a]) }
 	packages := slices.SortedFunc(maps.Keys(skipped), mostTestsFirst)
 	errs := make([]error, len(packages))

@@ -18,20 +18,27 @@ func runUnitTier(t *testing.T) string {
 	t.Setenv("TIER", "unit")
 	t.Setenv("PLAYED", filepath.Join(t.TempDir(), "played"))
 	log := filepath.Join(t.TempDir(), "unit.json")
-	if err := run(log, "", []string{sample}); err != nil {
+	if err := run(log, selection{}, []string{sample}); err != nil {
 		t.Fatal(err)
 	}
 	return log
 }
 
 func TestTwoRunsPlayEachTestOnce(t *testing.T) {
-	if err := run(filepath.Join(t.TempDir(), "log"), runUnitTier(t), nil); err != nil {
+	if err := run(filepath.Join(t.TempDir(), "log"), selection{unitLog: runUnitTier(t)}, nil); err != nil {
 		t.Fatal(err)
 	}
 	played, err := os.ReadFile(os.Getenv("PLAYED"))
 	want := []string{"TestClusterSettings", "TestMixed/unit", "TestCluster", "TestMixed/a|b_(c/d)"}
 	if !slices.Equal(strings.Fields(string(played)), want) {
 		t.Errorf("played %q (%v), want %q", played, err, want)
+	}
+}
+
+func TestARunOfOtherPackagesFails(t *testing.T) {
+	err := run(filepath.Join(t.TempDir(), "log"), selection{unitLog: runUnitTier(t), only: []string{"renamed"}}, nil)
+	if err == nil || !strings.Contains(err.Error(), "no test ran") {
+		t.Errorf("got %v", err)
 	}
 }
 
@@ -50,7 +57,7 @@ func TestRunsThatMustFail(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv(c.variable, c.value)
-			err := run(filepath.Join(t.TempDir(), "log"), c.unitLog, c.args)
+			err := run(filepath.Join(t.TempDir(), "log"), selection{unitLog: c.unitLog}, c.args)
 			if err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("got %v, want an error with %q", err, c.want)
 			}
