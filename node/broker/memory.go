@@ -69,6 +69,20 @@ func (b *Memory) Has(d address.Destination) bool {
 	return addr != nil && (d.Queue == "" || addr.queues[d.Queue] != nil)
 }
 
+// Parameters returns the parameters that an address or a named queue was created with, or "" if it does not exist.
+func (b *Memory) Parameters(d address.Destination) string {
+	ts := b.tables()
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	switch addr := ts.addresses.find(d); {
+	case addr != nil && d.Queue == "":
+		return addr.Parameters
+	case addr != nil && addr.queues[d.Queue] != nil:
+		return addr.queues[d.Queue].destination.Parameters
+	}
+	return ""
+}
+
 // Delete implements Broker.
 func (b *Memory) Delete(d address.Destination) {
 	ts := b.tables()

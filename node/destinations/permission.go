@@ -48,7 +48,7 @@ func (r *Resolver) authorize(request *Request, res *Resolution) error {
 		r.reportRefusal(request.User, request.Use, res.Destination)
 		return refuse(address.NotAuthorized, string(request.Use))
 	}
-	return nil
+	return r.authorizeParameters(request.User, res.Destination)
 }
 
 // Authorize returns an *address.DestinationError unless the user has a permission for one resolved destination.

@@ -193,7 +193,7 @@ type Resolution struct {
 }
 
 // Resolve returns the destination of a request, and creates it if it does not exist and creation is allowed. A request
-// that fails creates nothing. The error is an *address.DestinationError.
+// that fails creates nothing. The error is or wraps an *address.DestinationError.
 func (r *Resolver) Resolve(request Request) (Resolution, error) {
 	rules := r.rules.Load()
 	t := rules.transports[request.Transport]
