@@ -32,7 +32,7 @@ type Right struct {
 	Consume       bool   `yaml:"consume"`
 	Browse        bool   `yaml:"browse"`
 	CreateAddress bool   `yaml:"createAddress"`
-	Manage        bool   `yaml:"manage"`  // purge and requeue; remove room members
+	Manage        bool   `yaml:"manage"`  // purge, requeue and set parameters; moderate rooms
 	Observe       bool   `yaml:"observe"` // join rooms as a read-only member
 }
 
@@ -165,15 +165,18 @@ func (r *Resolver) Current(u *User) (*User, error) {
 // UserHeader is the STOMP header and MQTT 5 user property in which the node names the sender's verified user.
 const UserHeader = "hyroute-user"
 
-// IsUserHeader reports whether a receiver could take a client's header for UserHeader. Client libraries trim keys and
-// change their case, and some split a header at its first colon after unescaping it.
-func IsUserHeader(key string) bool {
-	if len(key) < len(UserHeader) {
+// IsUserHeader reports whether a receiver could take a client's header for UserHeader.
+func IsUserHeader(key string) bool { return ResemblesHeader(key, UserHeader) }
+
+// ResemblesHeader reports whether a receiver could take a header's key for name. Client libraries trim keys and change
+// their case, and some split a header at its first colon after unescaping it.
+func ResemblesHeader(key, name string) bool {
+	if len(key) < len(name) {
 		return false
 	}
 	key, _, _ = strings.Cut(key, ":")
 	trimmed := strings.TrimFunc(key, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
-	return strings.EqualFold(trimmed, UserHeader)
+	return strings.EqualFold(trimmed, name)
 }
 
 // ErrLogin means that the user is unknown or has lost access, or that the passcode is wrong.

@@ -1,7 +1,6 @@
 package amqp
 
 import (
-	"cmp"
 	"crypto/rand"
 
 	"github.com/hyroute/hyroute/node/auth"
@@ -118,18 +117,23 @@ func (a *addresses) createTemporary(n name) (d address.Destination, remove func(
 	}, nil
 }
 
-// qualify returns a reply address in the form that all protocols understand, and whether the name was an alias.
-func (a *addresses) qualify(n name) (uri string, aliased bool, err error) {
-	d, err := a.server.Resolver.Read(a.transport, n.text)
-	d.Routing = cmp.Or(d.Routing, n.hint)
-	switch {
-	case err != nil || d.Routing == address.Unrouted:
-		return a.server.Resolver.QualifyFor(a.login.User(), a.transport, n.text), false, nil
-	case d.Temporary && !d.Form.IsURI():
+// replyTo returns a reply address in the form that all protocols understand. With rewrite, AMQP consumers must get that
+// form too, because they would take the client's own for another destination.
+func (a *addresses) replyTo(n name) (uri string, rewrite bool, err error) {
+	resolver := a.server.Resolver
+	d, unreadable := resolver.Read(a.transport, n.text)
+	if unreadable == nil && d.Temporary && !d.Form.IsURI() {
 		uri, err = a.expand(n.text, d.Routing)
 		return uri, true, err
 	}
-	return d.Destination.String(), false, nil
+	request := a.request(n, destinations.Send)
+	allows := func(routing address.Routing) bool {
+		return resolver.Allows(request.User, destinations.Send, address.Destination{Routing: routing, Name: d.Name})
+	}
+	// A bare name means whichever type exists when the consumer answers.
+	rewrite = d.Routing == address.Unrouted && allows(address.Anycast) != allows(address.Multicast)
+	uri, err = resolver.ReplyTo(request)
+	return uri, rewrite, err
 }
 
 func (a *addresses) close() {

@@ -177,9 +177,9 @@ func (l *producerLink) prepare(raw []byte, parsed *codec.Message) (s send, err e
 	}
 	s.message.Bulk = c.input.bulk(len(raw))
 	if text := parsed.Properties.ReplyTo; text != "" {
-		uri, aliased, err := c.addresses.qualify(name{text, convert.ReplyType(parsed)})
+		uri, rewrite, err := c.addresses.replyTo(name{text, convert.ReplyType(parsed)})
 		s.message.ReplyTo = uri
-		if err == nil && aliased {
+		if err == nil && rewrite {
 			err = convert.Adopt(s.message)
 		}
 		if err != nil {

@@ -135,11 +135,21 @@ func newMessage(
 	if p.FixedHeader.Remaining-len(p.Payload) > 64+len(p.Payload)/8 {
 		m.Body = append([]byte(nil), p.Payload...)
 	}
-	if x.ResponseTopic != "" {
-		m.ReplyTo = r.QualifyFor(user, destinations.MQTT, strings.Clone(x.ResponseTopic))
+	var err error
+	if m.ReplyTo, err = replyTo(x, r, user); err != nil {
+		return nil, err
 	}
 	if x.MessageExpiryInterval > 0 {
 		m.Expires = time.Now().Add(time.Duration(x.MessageExpiryInterval) * time.Second)
 	}
 	return m, readUserProperties(x.User, m)
+}
+
+// replyTo returns the reply address for a response topic, or "" if there is none.
+func replyTo(x *packets.Properties, r *destinations.Resolver, user *destinations.User) (string, error) {
+	if x.ResponseTopic == "" {
+		return "", nil
+	}
+	name := strings.Clone(x.ResponseTopic)
+	return r.ReplyTo(destinations.Request{Transport: destinations.MQTT, Name: name, User: user})
 }

@@ -33,6 +33,9 @@ func newWill(s *Server, login *auth.Login, name sessionKey, p *packets.Packet) (
 	if err := readUserProperties(x.WillProperties.User, &broker.Message{}); err != nil {
 		return nil, err
 	}
+	if _, err := replyTo(&x.WillProperties, s.Resolver, login.User()); err != nil {
+		return nil, err
+	}
 	w := &will{server: s, login: login, name: name, size: decodedSize(p), packet: &packets.Packet{
 		FixedHeader: packets.FixedHeader{Qos: x.WillQos, Retain: x.WillRetain, Remaining: p.FixedHeader.Remaining},
 		TopicName:   x.WillTopic, Payload: x.WillPayload, Properties: x.WillProperties,

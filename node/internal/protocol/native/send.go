@@ -111,10 +111,16 @@ func (r *request) put(to destinations.Resolution, retry bool, done sendResult) {
 }
 
 func (r *request) message() (*broker.Message, error) {
+	user := r.login.User()
+	properties := r.Properties
+	var err error
 	if r.ReplyTo != "" {
-		r.ReplyTo = r.service.Resolver.QualifyFor(r.login.User(), destinations.Native, r.ReplyTo)
+		reply := destinations.Request{Transport: destinations.Native, Name: r.ReplyTo, User: user}
+		if properties.ReplyTo, err = r.service.Resolver.ReplyTo(reply); err != nil {
+			return nil, err
+		}
 	}
-	m, err := nativewire.Message(&r.Properties, r.body, r.login.User().ID())
+	m, err := nativewire.Message(&properties, r.body, user.ID())
 	if err != nil {
 		return nil, err
 	}

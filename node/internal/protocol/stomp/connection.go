@@ -234,7 +234,7 @@ func (c *connection) message(f *Frame, to address.Destination) (*broker.Message,
 	if strings.EqualFold(f.Value("persistent"), "true") {
 		c.server.warnNotPersistent()
 	}
-	if name, ok := f.Get("reply-to"); ok {
+	if name := f.Value("reply-to"); name != "" {
 		var err error
 		if m.ReplyTo, err = c.qualified(name); err != nil {
 			return nil, err
@@ -273,7 +273,8 @@ const neverExpires = 100 * 365 * 24 * 3600 * 1000
 // some other brokers never subscribe to their reply queue.
 func (c *connection) qualified(name string) (string, error) {
 	if _, ok := c.server.Resolver.Temporary(destinations.STOMP, name); !ok {
-		return c.server.Resolver.QualifyFor(c.login.User(), destinations.STOMP, name), nil
+		reply := destinations.Request{Transport: destinations.STOMP, Name: name, User: c.login.User()}
+		return c.server.Resolver.ReplyTo(reply)
 	}
 	if t := c.temporaries[name]; t == nil || t.subscriptions == 0 {
 		if err := c.subscribe(&Frame{Command: "SUBSCRIBE", Headers: []Header{{"id", name}, {"destination", name}}}); err != nil {

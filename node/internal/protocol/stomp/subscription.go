@@ -228,9 +228,11 @@ func (s *subscription) omit(b []byte, d *broker.Delivery, number uint64) []byte 
 // are dropped.
 var reservedHeaders = map[string]bool{
 	"destination": true, "message-id": true, "subscription": true, "ack": true, "content-length": true,
-	"content-type": true, "reply-to": true,
-	"correlation-id": true, "message-group": true, "expires": true, "redelivered": true, "": true,
+	"content-type": true, "correlation-id": true, "message-group": true, "expires": true, "redelivered": true, "": true,
 }
+
+// isReplyHeader reports whether a client could take a header for reply-to, which only the node may write.
+func isReplyHeader(key string) bool { return destinations.ResemblesHeader(key, "reply-to") }
 
 // append appends the MESSAGE frame for a delivery to b.
 func (s *subscription) append(b []byte, d *broker.Delivery, number uint64) []byte {
@@ -265,7 +267,7 @@ func (s *subscription) append(b []byte, d *broker.Delivery, number uint64) []byt
 	}
 	b = appendProperties(b, v, m)
 	for _, h := range m.Headers {
-		if !reservedHeaders[h.Key] && !destinations.IsUserHeader(h.Key) {
+		if !reservedHeaders[h.Key] && !destinations.IsUserHeader(h.Key) && !isReplyHeader(h.Key) {
 			b = appendHeader(b, v, h.Key, h.Value)
 		}
 	}

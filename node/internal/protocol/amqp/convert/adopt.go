@@ -2,7 +2,6 @@ package convert
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
 
 	"github.com/hyroute/hyroute/node/broker"
@@ -21,7 +20,7 @@ func Adopt(m *broker.Message) error {
 		return err
 	}
 	p := parsed.Properties
-	p.ReplyTo = cmp.Or(m.ReplyTo, p.ReplyTo)
+	p.ReplyTo = m.ReplyTo
 	if m.User != "" && string(p.UserID) != m.User {
 		p.UserID = nil
 	}
