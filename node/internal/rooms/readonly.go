@@ -1,8 +1,6 @@
 package rooms
 
 import (
-	"strings"
-
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -17,7 +15,7 @@ const (
 // readOnlyPart returns the messages of a read-only member's batch that may be delivered. These are only the messages
 // that a Yjs provider needs to read a document.
 func readOnlyPart(r *room, b *roomwire.Batch) (body []byte) {
-	if !strings.HasSuffix(r.name, yjsSuffix) {
+	if !IsDocument(r.name) {
 		return nil
 	}
 	for rest := b.Body; len(rest) > 0; {

@@ -79,6 +79,22 @@ func (l *log) wants(q *roomwire.LogRequest) bool {
 	return q.Rewrite || q.Index > l.snapshot.index
 }
 
+// mayReplace reports whether the sender of a snapshot could also erase all that the log has up to an index.
+func (l *log) mayReplace(by Eraser, index uint64) bool {
+	if by.Manages {
+		return true
+	}
+	if l.snapshot.id != 0 && !by.isAuthorOf(&l.snapshot.parts[0]) {
+		return false
+	}
+	for i := 0; i < len(l.batches) && l.batches[i].start < index; i++ {
+		if b := &l.batches[i]; !by.isAuthorOf(&b.block) && b.visible(l.start, index) > 0 {
+			return false
+		}
+	}
+	return true
+}
+
 // upload stores one part of a snapshot that the log wants, and returns the offset of the next part that it needs.
 func (l *log) upload(q *roomwire.LogRequest, user string, part []byte, r destinations.RoomLog) (next int, err error) {
 	u := l.uploads[q.Snapshot]
