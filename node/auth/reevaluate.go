@@ -50,5 +50,8 @@ func (r *Rules) userOfClaims(claims []byte) (*destinations.User, error) {
 	if err := r.applyClaims(g, t); err != nil {
 		return nil, err
 	}
+	if r.bans(g.user) {
+		return nil, ErrRevoked
+	}
 	return g.user, nil
 }

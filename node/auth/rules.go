@@ -196,10 +196,14 @@ func (r *Rules) evaluate(p proof) (*grant, error) {
 	case r.restricted():
 		return nil, errPasscode
 	}
-	if g.user != nil && slices.Contains(r.auth.RevokedUsers, g.user.Name) {
+	if r.bans(g.user) {
 		return nil, refusedUser(g.user.Name, ErrRevoked)
 	}
 	return g, nil
+}
+
+func (r *Rules) bans(u *destinations.User) bool {
+	return u != nil && slices.Contains(r.auth.RevokedUsers, u.Name)
 }
 
 // evaluateToken fills in a grant whose proof is a token.

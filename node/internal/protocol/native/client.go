@@ -290,12 +290,20 @@ func (s *Service) review(c *client) {
 			}
 		}
 		s.leaveIfEmpty(c)
+	case s.isBanned(c):
+		s.evict(c)
 	case forgotten || errors.Is(err, auth.ErrExpired): // it may return with a new token
 		s.markAbsent(c)
 		s.depart(c, time.Now())
 	default:
 		s.evict(c)
 	}
+}
+
+// isBanned judges the client's last user, because no reload reaches a login that has expired or is forgotten.
+func (s *Service) isBanned(c *client) bool {
+	_, err := s.Resolver.Current(c.login.User())
+	return err != nil
 }
 
 // Close ends the consumers and temporary addresses of all clients. Call it after the last Handle.
