@@ -34,8 +34,11 @@ func (enc Encoded) AppendTo(b []byte) []byte {
 		e = e.Bytes(m.Body)
 	}
 	e = appendEnvelope(e, m)
-	if m.arrival != 0 {
+	if m.arrival != 0 || m.TraceState != "" {
 		e = e.Int(m.arrival)
+	}
+	if m.TraceState != "" {
+		e = e.Strings(m.TraceState)
 	}
 	return e
 }
@@ -100,6 +103,12 @@ func (enc Encoded) Decode(d *journal.Decoder) {
 	readEnvelope(d, m)
 	if d.More() {
 		m.restoreArrival(d.Int())
+	}
+	if d.More() {
+		d.Strings(&m.TraceState)
+	}
+	for letter := m; letter.failure != nil; letter = letter.failure.original {
+		letter.failure.original.TraceState = m.TraceState
 	}
 }
 

@@ -23,6 +23,7 @@ type Message struct {
 	Group         string    // all messages of a group go to the same consumer
 	Origin        string    // identifies the sender's connection
 	User          string    // the sender's verified user; empty if anonymous
+	TraceState    string    // the W3C tracestate of an API call; unlike a header, it reaches only webhooks
 
 	Text   bool  // the body is text
 	QoS    uint8 // at 0, the message may be lost with its receiver's connection
@@ -73,7 +74,7 @@ func (m *Message) expired(now time.Time) bool { return !m.Expires.IsZero() && !n
 func (m *Message) size() int {
 	n := 256 + len(m.Body) + len(m.ContentType) + len(m.ReplyTo) + len(m.CorrelationID) + len(m.LastValue) +
 		len(m.Group)
-	n += len(m.ID) + len(m.Type) + len(m.Types) + len(m.AMQP)
+	n += len(m.ID) + len(m.Type) + len(m.Types) + len(m.AMQP) + len(m.TraceState)
 	if m.BodyInAMQP {
 		n -= len(m.Body)
 	}

@@ -3,6 +3,8 @@ package httpapi_test
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"slices"
 	"strings"
@@ -104,7 +106,7 @@ func TestQueuesArePagedAndSummed(t *testing.T) {
 	s.call("GET queues?after=!", "").is(400)
 }
 
-func TestATraceContextBecomesHeadersOfTheMessage(t *testing.T) {
+func TestATraceContextBecomesHeadersOfAJob(t *testing.T) {
 	t.Parallel()
 	s := start(t, server.Config{})
 	parent := "00-" + strings.Repeat("a", 32) + "-" + strings.Repeat("b", 16) + "-01"
@@ -121,4 +123,29 @@ func TestATraceContextBecomesHeadersOfTheMessage(t *testing.T) {
 		got += strings.ReplaceAll(fmt.Sprint(m.Headers), parent, "P")
 	}
 	equal(t, got, "[[traceparent P] [tracestate k=v]][[traceparent P]][[traceparent own]][]")
+}
+
+func TestATraceStateReachesAWebhookButNoSubscriberOrTemporaryQueue(t *testing.T) {
+	t.Parallel()
+	states := make(chan string, 1)
+	backend := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		states <- r.Header.Get("tracestate")
+	}))
+	defer backend.Close()
+	hook := destinations.Webhook{
+		Name: "hook", From: "topic:///news", URL: backend.URL, Secret: "whsec_" + strings.Repeat("abcd", 8),
+	}
+	s := start(t, server.Config{Settings: &destinations.Config{Webhooks: []destinations.Webhook{hook}}})
+	received := make(chan map[string]string, 1)
+	login := testclient.Login{Node: s, Receive: func(d *testclient.Delivery) { received <- d.Headers }}
+	page := testclient.ConnectNative(login)
+	defer page.Close()
+	answers := must(page.Ask(testclient.Fields{"do": "temporary", "at": "anycast"}, "")).At
+	parent := "00-" + strings.Repeat("a", 32) + "-" + strings.Repeat("b", 16) + "-01"
+	for route, from := range map[string]string{"topics/": "topic:///news", "queues/": answers} {
+		must(0, page.Another(login).Subscribe(testclient.Source{From: from}))
+		s.call("POST "+route+url.PathEscape(from), "x", "traceparent", parent, "tracestate", "k=v").is(200)
+		equal(t, fmt.Sprint(<-received), "map[traceparent:"+parent+"]")
+	}
+	equal(t, <-states, "k=v")
 }

@@ -21,16 +21,21 @@ func (s *Service) put(c *call, read func(string) (address.Destination, error)) p
 	request.ContentType = v.contentType
 	request.Text = v.form == message.Text || v.form == message.JSON
 	own := len(request.Headers)
-	request.Headers = tracecontext.ToMessage(c.request.Header, request.Headers)
+	var traceState string
+	if isJobQueue(to) {
+		request.Headers = tracecontext.ToMessage(c.request.Header, request.Headers)
+	} else {
+		request.Headers, traceState = tracecontext.ToMessageWithoutState(c.request.Header, request.Headers)
+	}
 	var record func(at string) (undo func())
 	if c.record != nil {
 		record = func(at string) func() { return c.record(confirmation(at)) }
 	}
-	size := len(v.body) + len(request.At) + len(request.ContentType) + c.optionBytes
+	size := len(v.body) + len(request.At) + len(request.ContentType) + c.optionBytes + len(traceState)
 	for _, header := range request.Headers[own:] {
 		size += len(header[0]) + len(header[1])
 	}
-	wait := s.options.Queues.BeginSendAs(c.caller.login, request, v.body, size, record)
+	wait := s.options.Queues.BeginSendAs(c.caller.login, request, v.body, traceState, size, record)
 	return func() *response {
 		status, answer := wait()
 		if status != 200 {
@@ -38,6 +43,11 @@ func (s *Service) put(c *call, read func(string) (address.Destination, error)) p
 		}
 		return confirmation(answer.At)
 	}
+}
+
+// isJobQueue is false for topics, and for temporary queues, in which pages get their answers.
+func isJobQueue(d address.Destination) bool {
+	return !d.Temporary && (d.Routing == address.Anycast || d.Queue != "")
 }
 
 func confirmation(at string) *response {

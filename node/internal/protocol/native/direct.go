@@ -17,9 +17,11 @@ import (
 // A durable node calls record, if it is not nil, and stores its changes to the journal atomically with the message. If
 // a peer node then refuses the message, the undo function that record returned is called.
 func (s *Service) BeginSendAs(
-	login *auth.Login, q *message.DestinationRequest, body []byte, size int, record func(at string) (undo func()),
+	login *auth.Login, q *message.DestinationRequest, body []byte, traceState string, size int,
+	record func(at string) (undo func()),
 ) (wait func() (uint64, message.DestinationAnswer)) {
 	d := &directSend{request: request{DestinationRequest: *q, service: s, login: login, body: body}}
+	d.traceState = traceState
 	var to destinations.Resolution
 	d.err = login.MayUseDestinations()
 	if d.err == nil {

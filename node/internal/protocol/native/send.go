@@ -125,6 +125,7 @@ func (r *request) message() (*broker.Message, error) {
 		return nil, err
 	}
 	m.Origin = r.runtime.String()
+	m.TraceState = r.traceState
 	m.Expires = nativewire.Expiry(r.TTL)
 	m.DeliverAt = broker.DeliveryTime(r.Delay)
 	return m, nil

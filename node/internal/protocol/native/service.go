@@ -129,6 +129,8 @@ type request struct {
 	record  func() // stores the ID of a send with its message; may be nil
 	size    int    // of head and body
 	reply   func(code uint64, answer message.DestinationAnswer)
+
+	traceState string // see broker.Message; only of BeginSendAs
 }
 
 // decode parses the request, and maps the extended operations to the plain ones. A plain send or consume ignores the

@@ -2,6 +2,7 @@
 package tracecontext
 
 import (
+	"cmp"
 	"net/http"
 	"regexp"
 	"slices"
@@ -36,9 +37,19 @@ func ToMessage(request http.Header, headers [][2]string) [][2]string {
 	return slices.Concat(headers, valid(parents[0], strings.Join(request["Tracestate"], ",")))
 }
 
-// FromMessage returns the HTTP headers for a message whose headers get looks up.
-func FromMessage(get func(key string) string) [][2]string {
-	return valid(get(parentKey), get(stateKey))
+// ToMessageWithoutState is ToMessage for a message that pages may get. It returns the request's state apart, because
+// that holds whatever the backend's tracing has put there.
+func ToMessageWithoutState(request http.Header, headers [][2]string) (all [][2]string, state string) {
+	all = ToMessage(request, headers)
+	if last := len(all) - 1; last >= len(headers) && all[last][0] == stateKey {
+		return all[:last], all[last][1]
+	}
+	return all, ""
+}
+
+// FromMessage returns the HTTP headers for a message whose headers get looks up. state is from ToMessageWithoutState.
+func FromMessage(get func(key string) string, state string) [][2]string {
+	return valid(get(parentKey), cmp.Or(get(stateKey), state))
 }
 
 func isContext(header [2]string) bool { return header[0] == parentKey || header[0] == stateKey }

@@ -16,7 +16,7 @@ var (
 // passed returns what both directions pass on.
 func passed(t *testing.T, parent, state string) map[string]string {
 	given := map[string]string{parentKey: parent, stateKey: state}
-	out := FromMessage(func(key string) string { return given[key] })
+	out := FromMessage(func(key string) string { return given[key] }, "")
 	in := ToMessage(http.Header{"Traceparent": {parent}, "Tracestate": {state}}, nil)
 	if fmt.Sprint(in) != fmt.Sprint(out) {
 		t.Errorf("a message gets %v, and a webhook %v", in, out)

@@ -292,7 +292,8 @@ func (dp *dispatcher) request(ctx context.Context, j *job, config *Config) {
 	dp.hook.Budget.Charge(budget.Buffers, cap(body))
 	defer dp.hook.Budget.Release(budget.Buffers, cap(body))
 	began := time.Now()
-	j.outcome = post(ctx, dp.hook.transport, config, id, body, tracecontext.FromMessage(j.Message.Header))
+	trace := tracecontext.FromMessage(j.Message.Header, j.Message.TraceState)
+	j.outcome = post(ctx, dp.hook.transport, config, id, body, trace)
 	j.outcome.took = time.Since(began)
 	if ctx.Err() == nil {
 		dp.hook.monitor.note(id, j.outcome)
