@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -68,7 +69,11 @@ func TestMessagingRulesCoverEveryRoute(t *testing.T) {
 		stranger.expectBody("code", float64(403))
 		stranger.expectNotice(1, frame.NoticeForbidden, "no")
 		for _, url := range owned {
-			stranger.expect(403, stranger.jsonTo(url, "update", `{"value":"no"}`))
+			code := 404 // as if nobody had the name
+			if strings.Contains(url, to.key.ID()) {
+				code = 403
+			}
+			stranger.expect(code, stranger.jsonTo(url, "update", `{"value":"no"}`))
 			stranger.send(stranger.jsonTo(url, "response", `{"code":200,"value":"no"}`))
 		}
 		stranger.watch(x + "/changes")
@@ -92,6 +97,36 @@ func TestMessagingRulesCoverEveryRoute(t *testing.T) {
 		to.expectBody("user", "c")
 		to.expectForward(1, "yes")
 		colleague.quiet()
+		stranger.quiet()
+	})
+}
+
+func TestTheRegistryShowsANameOnlyToThoseWhoMayMessageIt(t *testing.T) {
+	onOneNodeAndOnTwo(t, func(t *testing.T, here, there *world) {
+		owner, colleague, stranger := there.enterTenant("o", "a"), here.enterTenant("c", "a"), here.enterTenant("s", "b")
+		const registry, label = "domain://registry.a.example", "user://a.example/o"
+		answers := func() (all []fields) {
+			for _, kind := range []string{"read", "update", "delete"} {
+				for _, resource := range []string{x, label} {
+					all = append(all, stranger.expect(404, stranger.jsonTo(registry, kind, `{"resource":"`+resource+`"}`)))
+				}
+			}
+			return append(all, stranger.expect(404, stranger.jsonTo(x, "update", `{}`)))
+		}
+		beforeOwner := answers()
+		colleague.watch(x + "/registration")
+		stranger.watch(x + "/registration")
+
+		owner.expect(200, create(owner, x, `,"user":"`+label+`"`))
+		colleague.expectNotification(x, "live")
+		colleague.expect(200, read(colleague, x))
+		colleague.expect(200, read(colleague, label))
+		if got := answers(); !reflect.DeepEqual(got, beforeOwner) {
+			t.Errorf("the stranger got %v, and earlier %v", got, beforeOwner)
+		}
+
+		owner.send(owner.jsonTo(sessionURL, "close", `{}`)) // the node forgets its login before its entry
+		colleague.expectNotification(x, "disconnected")
 		stranger.quiet()
 	})
 }

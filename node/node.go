@@ -82,7 +82,7 @@ func New(c Config) (*Node, error) {
 		Connected: n.routes.connected, HasSession: n.routes.hasSession,
 		ConnectedHere: n.routes.connectedHere, Abandoned: n.routes.abandoned,
 		AllocatedTo: n.allocations.holder, CutOff: n.cutOff, Assigned: n.assigned, ClockTrusted: n.clockTrusted,
-		TellPeers: n.routes.tellPeers, Lag: n.sessionLag,
+		TellPeers: n.routes.tellPeers, Mark: n.markNotice, Lag: n.sessionLag,
 	})
 	var err error
 	n.feeds, err = fanout.New(feedDirectory{n}, n.mesh)

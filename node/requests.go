@@ -8,6 +8,8 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/hyroute/hyroute/node/internal/audit"
+	"github.com/hyroute/hyroute/node/internal/engine"
 	"github.com/hyroute/hyroute/node/internal/refusal"
 	"github.com/hyroute/hyroute/node/internal/registry"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -103,7 +105,7 @@ func (r *requests) answerRead(e *message.Envelope, request *registry.Request) {
 		}
 	}
 	held := false
-	if refused == nil {
+	if refused == nil && c.login.Load().MayWake(entity.ID()) {
 		held = c.node.wakeups.hold(entity, answer)
 	}
 	if !held {
@@ -114,7 +116,14 @@ func (r *requests) answerRead(e *message.Envelope, request *registry.Request) {
 // readEntries returns the body of the response to a registry read.
 func (r *requests) readEntries(request *registry.Request) []byte {
 	c := r.client
-	body, owner := c.node.registry.Read(request)
+	login := c.login.Load()
+	body, owner := c.node.registry.Read(request, func(e *engine.Entry) bool {
+		visible := c.node.mayHearOf(login, e.Runtime, e.Party)
+		if !visible { // the client must not learn why, so only the operator can
+			login.ReportRefusal(e.URL.String(), audit.PermissionMessage)
+		}
+		return visible
+	})
 	if owner.IsZero() || !c.encrypts() {
 		return body
 	}

@@ -144,7 +144,7 @@ func (r *router) routeMessage(
 	if user := c.user(); user != "" {
 		b = append(message.AppendString(append(b[:len(b)-1], `,"user":`...), user), '}')
 	}
-	if to.Class() == address.Entity {
+	if to.Class() == address.Entity && c.login.Load().MayWake(to.ID()) {
 		waking := c.node.wakeups.start(to.Entity())
 		if waking && time.Now().Before(wakeDeadline) {
 			c.node.wakeups.awaitRegistration(to.Entity(), wakeDeadline)
@@ -180,7 +180,11 @@ func (r *router) deliver(to address.Address, b []byte) (bool, *refusal.Error) {
 	}
 	// A message to an owned address goes only to the owner, so that nobody can eavesdrop by subscribing to the address.
 	if !owner.IsZero() {
-		return r.deliverTo(owner, to.Class() == address.Signalling, b)
+		reached, refused := r.deliverTo(owner, to.Class() == address.Signalling, b)
+		if refused == errMayNotMessage && to.ID() != owner.ID() { // it would reveal that the name is online
+			return false, nil
+		}
+		return reached, refused
 	}
 	taken, err := n.config.Engine.Publish(to, r.markSender(b))
 	if err != nil {

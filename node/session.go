@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"strconv"
 	"sync"
 	"sync/atomic"
 
@@ -103,7 +102,7 @@ func (s *session) reserve(login *auth.Login, a address.Address, held int) (relea
 		uncount()
 		return nil, err
 	}
-	stopWaking := s.node.wakeups.whileWatched(a)
+	stopWaking := s.node.wakeups.whileWatched(a, login)
 	return func() {
 		stopWaking()
 		uncount()
@@ -193,10 +192,10 @@ func (s *session) maySend(login *auth.Login, from address.Address) *refusal.Erro
 		return err
 	case owner == s.route.url:
 		return nil
+	case s.node.registry.Protected(entity): // the answer does not reveal whether its user is online
+		return refusal.New(403, "from: "+from.String()+" must be registered by this runtime before it can send")
 	case !owner.IsZero():
 		return refusal.New(403, "from: "+from.String()+" belongs to another runtime")
-	case s.node.registry.Protected(entity):
-		return refusal.New(403, "from: "+from.String()+" must be registered before it can send")
 	case s.subscribed(entity), from.Class() == address.Entity && s.subscribed(from):
 		return nil
 	}
@@ -223,21 +222,16 @@ func newToken() string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
-// admitPublication strips the prefix that markSender added, if there is one. It reports false if the messaging rules
-// forbid messages between the sender and this runtime.
+// admitPublication strips the prefix of markSender or markNotice, if there is one. It reports false if the messaging
+// rules forbid messages between the sender and this runtime.
 func (s *session) admitPublication(message []byte) ([]byte, bool) {
 	rest, marked := bytes.CutPrefix(message, []byte(senderMark))
 	if !marked {
 		return message, true
 	}
-	quoted, rest, _ := bytes.Cut(rest, []byte("\n,"))
-	url, _ := strconv.Unquote(string(quoted))
-	sender, _ := address.Parse(url)
-	var login *auth.Login
-	if r, _, _ := s.node.routes.locate(sender); r != nil {
-		login = r.sharedLogin.Load()
-	}
-	if own := s.route.sharedLogin.Load(); own == nil || !own.MayMessage(login) {
+	mark, rest, _ := bytes.Cut(rest, []byte("\n,"))
+	sender, party := readMark(mark)
+	if own := s.route.sharedLogin.Load(); own == nil || !s.node.mayHearOf(own, sender, party) {
 		return nil, false
 	}
 	return append([]byte{'{'}, rest...), true

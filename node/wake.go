@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
 	"github.com/hyroute/hyroute/runtime/address"
 )
@@ -138,9 +139,9 @@ func (w *wakeups) awaitRegistration(entity address.Address, deadline time.Time) 
 // whileWatched wakes an entity every wakeInterval until stop is called, if topic is the entity's /registration address.
 // A sender with messages for an offline entity subscribes to that address and does not query the registry again, so
 // nothing else would wake the entity.
-func (w *wakeups) whileWatched(topic address.Address) (stop func()) {
+func (w *wakeups) whileWatched(topic address.Address, by *auth.Login) (stop func()) {
 	entity := topic.Entity()
-	if !w.wakeable(entity) || topic != entity.Join("registration") {
+	if !w.wakeable(entity) || topic != entity.Join("registration") || !by.MayWake(entity.ID()) {
 		return func() {}
 	}
 	var stopped atomic.Bool

@@ -56,9 +56,8 @@ func newMessaging(c destinations.Auth) (*messaging, error) {
 	return m, nil
 }
 
-// tokenClaim returns a claim of the rule that only a token can have, or "".
-func (r *messagingRule) tokenClaim() string {
-	var claims []string
+// claims returns the names of all claims that the rule depends on.
+func (r *messagingRule) claims() (claims []string) {
 	for claim := range r.from {
 		claims = append(claims, claim)
 	}
@@ -68,7 +67,12 @@ func (r *messagingRule) tokenClaim() string {
 			claims = append(claims, t.claims...)
 		}
 	}
-	for _, claim := range claims {
+	return claims
+}
+
+// tokenClaim returns a claim of the rule that only a token can have, or "".
+func (r *messagingRule) tokenClaim() string {
+	for _, claim := range r.claims() {
 		if claim != userClaim && claim != "sub" {
 			return claim
 		}
@@ -136,14 +140,18 @@ func overlap(a, b []string) bool {
 func (m *messaging) profileOf(g *grant) *profile {
 	p := g.profile.Load()
 	if p == nil || p.of != m {
-		a := attributes{user: g.user.ID()}
-		if t, err := parseToken(g.proof.token); err == nil { // verified at the login, perhaps by another node
-			a.claims = t.claims
-		}
-		p, _ = m.profile(a)
+		p, _ = m.profile(g.attributes())
 		g.profile.Store(p)
 	}
 	return p
+}
+
+func (g *grant) attributes() attributes {
+	a := attributes{user: g.user.ID()}
+	if t, err := parseToken(g.proof.token); err == nil { // verified at the login, perhaps by another node
+		a.claims = t.claims
+	}
+	return a
 }
 
 // RestrictsMessaging reports whether MayMessage can be false.
@@ -161,9 +169,13 @@ func (l *Login) MayMessage(other *Login) bool {
 	case other.internal, l.runtime == other.runtime, l.User() != nil && l.User().ID() == other.User().ID():
 		return true
 	}
-	a, b := m.profileOf(l.grant.Load()), m.profileOf(other.grant.Load())
-	for i := range a.sides {
-		if a.sides[i].reaches(&b.sides[i]) || b.sides[i].reaches(&a.sides[i]) {
+	return m.profileOf(l.grant.Load()).meets(m.profileOf(other.grant.Load()))
+}
+
+// meets reports whether some rule holds between two clients, in either direction.
+func (p *profile) meets(other *profile) bool {
+	for i := range p.sides {
+		if p.sides[i].reaches(&other.sides[i]) || other.sides[i].reaches(&p.sides[i]) {
 			return true
 		}
 	}

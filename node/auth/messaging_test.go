@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/hyroute/hyroute/node/destinations"
 )
 
 func TestMessagingRulesAgainstAModel(t *testing.T) {
@@ -66,4 +68,23 @@ func TestMessagingRulesAgainstAModel(t *testing.T) {
 	compare(func(a, b person) bool { return a.Sub != "" && a.Sub == b.Sub })
 	here.Apply(must(rulesOf("  anonymous: true\n")))
 	compare(func(_, _ person) bool { return true })
+}
+
+func TestOnlyThoseWhoMayMessageAWorkerWakeIt(t *testing.T) {
+	rules, err := NewRules("localhost", destinations.Config{
+		Users:   []destinations.User{{Name: "ann", Keys: []string{"a"}}, {Name: "bob", Keys: []string{"b"}}},
+		Workers: destinations.Workers{{Names: []string{"game-*"}, User: "games"}},
+		Auth: destinations.Auth{Messaging: []destinations.MessagingRule{
+			{From: destinations.Condition{"user": {"ann"}}, To: destinations.Condition{"user": {"games"}}},
+		}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := New(rules, Options{})
+	for user, want := range map[string]bool{"ann": true, "bob": false} {
+		if got := a.untracked(destinations.Native, rules.users[user]).MayWake("game-1"); got != want {
+			t.Errorf("%s: got %t", user, got)
+		}
+	}
 }

@@ -30,6 +30,7 @@ type value struct {
 	URL      string        `json:"url"`
 	Runtime  string        `json:"runtime,omitzero"`
 	User     string        `json:"user,omitzero"`
+	Party    string        `json:"party,omitzero"`
 	Live     bool          `json:"live,omitzero"`
 	Absent   bool          `json:"absent,omitzero"`
 	Sessions bool          `json:"sessions,omitzero"`
@@ -45,7 +46,7 @@ func valueOf(e *engine.Entry) value {
 	}
 	return value{
 		Runtime: e.Runtime.String(), User: e.User, Live: e.Live, Absent: e.Absent, Sessions: e.Sessions,
-		Expires: e.Expires, Created: e.Created, Modified: e.Modified, Extra: string(e.Extra),
+		Expires: e.Expires, Created: e.Created, Modified: e.Modified, Extra: string(e.Extra), Party: e.Party,
 	}
 }
 
@@ -71,7 +72,7 @@ func decode(data []byte) (url address.Address, e *engine.Entry, err error) {
 	}
 	e = &engine.Entry{
 		URL: url, User: v.User, Live: v.Live, Absent: v.Absent, Sessions: v.Sessions,
-		Expires: v.Expires, Created: v.Created, Modified: v.Modified, Extra: []byte(v.Extra),
+		Expires: v.Expires, Created: v.Created, Modified: v.Modified, Extra: []byte(v.Extra), Party: v.Party,
 	}
 	e.Runtime, err = address.Parse(v.Runtime)
 	return url, e, err

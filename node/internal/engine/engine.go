@@ -55,6 +55,7 @@ type Entry struct {
 	URL      address.Address
 	Runtime  address.Address // hosts the URL and owns the entry
 	User     string
+	Party    string // the owner, as the messaging rules see it; clients never get it
 	Live     bool
 	Absent   bool          // the entry is not live only because its runtime lost its socket
 	Sessions bool          // the runtime can exchange session frames

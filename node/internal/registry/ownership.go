@@ -56,14 +56,16 @@ func (r *Registry) abandonedBy(entity address.Address, login *auth.Login) addres
 	return address.Address{}
 }
 
-// Review removes the entries of a runtime that its login does not permit.
+// Review removes the entries of a runtime that its login does not permit, and updates the party of the others.
 func (r *Registry) Review(runtime address.Address, login *auth.Login) {
 	found, err := r.Engine.Find(engine.Query{Runtime: runtime})
 	if err != nil {
 		r.Logger.Error("engine failed", "runtime", runtime.String(), "error", err)
 	}
+	party := login.Party()
 	for _, e := range found {
 		if r.mayOwn(runtime, login, e.URL) == nil && r.mayLabel(login, e.User) == nil {
+			r.setParty(&e, party)
 			continue
 		}
 		removeErr := r.changeOwn(runtime, e.URL, func(*engine.Entry) (*engine.Entry, error) { return nil, nil })
@@ -71,6 +73,20 @@ func (r *Registry) Review(runtime address.Address, login *auth.Login) {
 			r.Logger.Info("removed a name that its runtime may no longer use", "name", e.URL.String())
 		}
 	}
+}
+
+func (r *Registry) setParty(e *engine.Entry, party string) {
+	if e.Party == party {
+		return
+	}
+	r.logFailed(e.URL, r.change(e.URL, 0, func(current *engine.Entry) (*engine.Entry, error) {
+		if current == nil || current.Runtime != e.Runtime {
+			return current, nil
+		}
+		next := *current
+		next.Party = party
+		return &next, nil
+	}))
 }
 
 // Owner returns the runtime that owns the name entity: the runtime that it is allocated to, else the runtime of its

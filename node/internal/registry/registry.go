@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -49,6 +50,8 @@ type Config struct {
 
 	// TellPeers sends a message to the clients of this node that exchange frames with a runtime. It may be nil.
 	TellPeers func(runtime address.Address, e message.Envelope)
+	// Mark adds to a notice what keeps it from the subscribers that may not see its entry. It may be nil.
+	Mark func(about *engine.Entry, notice []byte) []byte
 }
 
 // A Registry records which runtime owns each name. Its methods are safe for concurrent use.
@@ -188,6 +191,7 @@ func (r *Registry) Create(runtime address.Address, login *auth.Login, request *R
 	if r.Len() >= int64(r.AllEntries) {
 		r.offline.shed(entryOverhead)
 	}
+	party := login.Party()
 	return r.change(v.url, held, func(current *engine.Entry) (*engine.Entry, error) {
 		created := now
 		switch {
@@ -202,6 +206,7 @@ func (r *Registry) Create(runtime address.Address, login *auth.Login, request *R
 		}
 		next := &engine.Entry{
 			URL: v.url, Runtime: runtime, Live: true, Expires: maxExpires, Created: created, Modified: now,
+			Party: party,
 		}
 		return v.apply(next, r.EntrySize)
 	})
@@ -224,8 +229,8 @@ func (r *Registry) mayRegister(url address.Address) *refusal.Error {
 
 // Read returns the response body for a read request. If the request is for a single entry that is live, owner is the
 // entry's runtime, whose prekey the node can add to the body; otherwise it is zero. A request for a user gets all of
-// that user's entries.
-func (r *Registry) Read(request *Request) (body []byte, owner address.Address) {
+// that user's entries. An entry that is not visible is treated as if it did not exist.
+func (r *Registry) Read(request *Request, visible func(*engine.Entry) bool) (body []byte, owner address.Address) {
 	url, refused := request.URL()
 	if refused != nil {
 		return refused.Body(""), owner
@@ -236,11 +241,12 @@ func (r *Registry) Read(request *Request) (body []byte, owner address.Address) {
 		if err != nil {
 			return refusal.EngineFailed(err).Body(""), owner
 		}
+		found = slices.DeleteFunc(found, func(e engine.Entry) bool { return !visible(&e) })
 		return entriesBody(found, now, r.AnswerSize), owner
 	}
 	entry, err := r.Engine.Read(url)
 	switch {
-	case errors.Is(err, engine.ErrNotFound):
+	case errors.Is(err, engine.ErrNotFound), err == nil && !visible(&entry):
 		return refusal.New(404, url.String()+": no such entry").Body(""), owner
 	case err != nil:
 		return refusal.EngineFailed(err).Body(""), owner
@@ -254,7 +260,8 @@ func (r *Registry) Read(request *Request) (body []byte, owner address.Address) {
 // changeOwn applies change to the entry of url. It fails if there is no such entry, or if another runtime owns it.
 func (r *Registry) changeOwn(runtime, url address.Address, change edit) *refusal.Error {
 	return r.change(url, budget.Idle, func(current *engine.Entry) (*engine.Entry, error) {
-		if current == nil {
+		hidden := current != nil && current.Runtime != runtime && r.Auth.RestrictsMessaging() // a 403 would reveal it
+		if current == nil || hidden {
 			return nil, refusal.New(404, url.String()+": no such entry")
 		}
 		if current.Runtime != runtime {
@@ -283,8 +290,10 @@ func (r *Registry) Update(runtime address.Address, login *auth.Login, request *R
 	if err := r.mayLabel(login, v.user); err != nil {
 		return err
 	}
+	party := login.Party()
 	return r.changeOwn(runtime, url, func(current *engine.Entry) (*engine.Entry, error) {
 		next := *current
+		next.Party = party
 		next.Live = true
 		next.Absent = false
 		next.Modified = r.Now()
@@ -330,7 +339,11 @@ func (r *Registry) notify(bus engine.Bus, before, after *engine.Entry) {
 	e := message.Envelope{
 		ID: r.notificationID.Add(1), Type: message.Update, From: r.address.String(), To: to.String(), Body: body,
 	}
-	if _, err := bus.Publish(to, e.Append(nil)); err != nil {
+	notice := e.Append(nil)
+	if r.Mark != nil {
+		notice = r.Mark(cmp.Or(after, before), notice)
+	}
+	if _, err := bus.Publish(to, notice); err != nil {
 		r.Logger.Error("notification failed", "entity", entity.String(), "error", err)
 	}
 	// An owner that gives its name up may still be connected, so nothing else stops its peers from sending there.
@@ -346,5 +359,5 @@ func entryCost(e *engine.Entry) int {
 	if e == nil {
 		return 0
 	}
-	return entryOverhead + len(e.URL.String()) + len(e.Runtime.String()) + len(e.User) + len(e.Extra)
+	return entryOverhead + len(e.URL.String()) + len(e.Runtime.String()) + len(e.User) + len(e.Party) + len(e.Extra)
 }

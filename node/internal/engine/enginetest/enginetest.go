@@ -165,7 +165,7 @@ func entry(i int, runtime, user string) *engine.Entry {
 	at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	return &engine.Entry{
 		URL: url(i), Runtime: address.MustParse(runtime), User: user, Live: true, Sessions: true, Expires: time.Hour,
-		Created: at, Modified: at, Extra: []byte(`{"x":1}`),
+		Created: at, Modified: at, Extra: []byte(`{"x":1}`), Party: `{"user":"u"}`,
 	}
 }
 
@@ -181,7 +181,8 @@ func put(t *testing.T, e engine.Engine, want *engine.Entry) {
 
 func same(a, b engine.Entry) bool {
 	return a.URL == b.URL && a.Runtime == b.Runtime && a.User == b.User && a.Live == b.Live && a.Absent == b.Absent && a.Sessions == b.Sessions &&
-		a.Expires == b.Expires && a.Created.Equal(b.Created) && a.Modified.Equal(b.Modified) && string(a.Extra) == string(b.Extra)
+		a.Expires == b.Expires && a.Created.Equal(b.Created) && a.Modified.Equal(b.Modified) &&
+		a.Party == b.Party && string(a.Extra) == string(b.Extra)
 }
 
 func testEntries(t *testing.T, e engine.Engine) {

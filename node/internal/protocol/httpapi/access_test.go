@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"net/http"
 	"os"
+	"path"
 	"path/filepath"
 	"testing"
 	"testing/synctest"
@@ -109,9 +110,11 @@ func TestMessagingRulesApply(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "node.yaml")
 	must(0, os.WriteFile(file, []byte("auth: {jwt: {secret: "+secret+"}, messaging: [{to: {user: backend}}]}"), 0o600))
 	s := start(t, server.Config{ConfigFile: file}).with(token("backend"))
-	s.connect(host.Options{Name: "alice", Listener: func(*host.Message) {}})
+	alice := s.connect(host.Options{Name: "alice", Listener: func(*host.Message) {}})
 	s.call("POST send/alice"+patient, "x").is(200)
-	s.with(token("eve")).call("POST send/alice"+patient, "x").is(403, `"code":"refused"`, `"maybe":false`)
+	eve := s.with(token("eve"))
+	eve.call("POST send/"+path.Base(alice.URL())+patient, "x").is(403, `"code":"refused"`, `"maybe":false`)
+	eve.call("POST send/alice?timeout=1000", "x").is(404, `"code":"not-found"`, `"maybe":false`)
 }
 
 func TestRatesAreSharedWithTheUsersOtherClients(t *testing.T) {
