@@ -9,14 +9,14 @@ import (
 	"testing"
 )
 
-// ask sends a request to a listener on loopback. PORT in a header stands for the listener's port. A path other than the
-// console's or the API's asks for a WebSocket.
+// ask sends a request to a listener on loopback. PORT in a header stands for the listener's port. The paths /ws and
+// /mqtt ask for a WebSocket.
 func ask(t *testing.T, at net.Addr, line string, headers ...string) (status int, body string) {
 	t.Helper()
 	_, port, _ := net.SplitHostPort(at.String())
 	method, path, _ := strings.Cut(line, " ")
 	request := must(http.NewRequestWithContext(t.Context(), method, "http://127.0.0.1:"+port+path, nil))
-	if !strings.HasPrefix(path, "/console") && !strings.HasPrefix(path, "/api/") {
+	if path == "/ws" || path == "/mqtt" {
 		headers = append(headers, "Connection: Upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13",
 			"Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==")
 	}
@@ -86,6 +86,22 @@ func TestALocalNodeIsServedOnlyUnderALocalName(t *testing.T) {
 	at = start(t, "", withConsolePage, withAnonymous).Addr(HTTP)
 	for _, line := range []string{"GET /console/", "GET /api/v1/queues"} {
 		expectAdmitted(t, false, at, line, "Host: news.example:PORT", "X-Forwarded-For: 192.0.2.1") // a page's own header
+	}
+}
+
+func TestTheMetricsListenerIsServedOnlyUnderALocalName(t *testing.T) {
+	for _, settings := range []string{"", withTokens} {
+		at := start(t, settings, func(c *Config) {
+			c.Metrics, c.Pprof, c.Origins = "127.0.0.1:0", true, []string{"https://*.own.example"}
+		}).Addr(Metrics)
+		for _, line := range []string{"GET /metrics", "GET /debug/pprof/", "POST /debug/pprof/symbol"} {
+			expectAdmitted(t, true, at, line, "Host: localhost:PORT")
+			expectAdmitted(t, true, at, line, "Host: a.own.example:PORT")
+			expectAdmitted(t, true, at, line, "Host: news.example", "X-Forwarded-For: 192.0.2.1")
+			expectAdmitted(t, false, at, line, "Host: news.example:PORT")
+			expectAdmitted(t, false, at, line, "Host: news.example:PORT", "X-Forwarded-For: 192.0.2.1")
+		}
+		expectAdmitted(t, true, at, "GET /healthz", "Host: news.example:PORT")
 	}
 }
 

@@ -320,7 +320,8 @@ func (s *Server) acceptClients(ctx context.Context, gate *startupGate, limit int
 	if s.config.Pprof {
 		handleProfiles(metrics)
 	}
-	gate.open(s.services.Auth, map[string]http.Handler{HTTP: s.handler, Metrics: withHealth(s.Ready, metrics)})
+	monitoring := withHealth(s.Ready, s.onlyLocalNames(metrics))
+	gate.open(s.services.Auth, map[string]http.Handler{HTTP: s.handler, Metrics: monitoring})
 	for name, l := range s.listeners.tcp {
 		if name != HTTP && name != Metrics {
 			serve := func(conn net.Conn) { s.serveTCP(ctx, name, conn) }

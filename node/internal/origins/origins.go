@@ -28,3 +28,14 @@ func Allowed(r *http.Request, patterns []string) bool {
 		return matches
 	})
 }
+
+// ListsHost reports whether a pattern matches the host name in a request, whatever their schemes and ports.
+func ListsHost(r *http.Request, patterns []string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		if _, host, hasScheme := strings.Cut(pattern, "://"); hasScheme {
+			pattern = host
+		}
+		matches, _ := path.Match(hostname(pattern), hostname(r.Host))
+		return matches
+	})
+}
