@@ -73,6 +73,9 @@ func encodeAMQP(m Message) *amqp.Message {
 	if m.TTL > 0 { // as JMS clients do
 		out.Properties.AbsoluteExpiryTime = new(time.Now().Add(m.TTL))
 	}
+	if m.ReplyTo != "" {
+		out.Properties.ReplyTo = &m.ReplyTo
+	}
 	if m.Group != "" {
 		out.Properties.GroupID = &m.Group
 	}
@@ -132,6 +135,9 @@ func decodeAMQP(from *amqp.Receiver, m *amqp.Message) *Delivery {
 	d := &Delivery{Body: text + string(slices.Concat(m.Data...)), Headers: map[string]string{}}
 	for key, value := range m.ApplicationProperties {
 		d.Headers[key] = fmt.Sprint(value)
+	}
+	if m.Properties != nil && m.Properties.ReplyTo != nil {
+		d.ReplyTo = *m.Properties.ReplyTo
 	}
 	d.Expires = m.Header != nil && m.Header.TTL > 0 || m.Properties != nil && m.Properties.AbsoluteExpiryTime != nil
 	d.Settle = func(o Outcome, reason string) {

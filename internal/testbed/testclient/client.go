@@ -55,6 +55,7 @@ type Login struct {
 // A Message is what a client sends. MQTT has no groups, and only it and the native protocol can retain.
 type Message struct {
 	To, Body   string
+	ReplyTo    string
 	Retain     bool
 	Headers    map[string]string
 	Priority   *int
@@ -84,6 +85,7 @@ const (
 // A Delivery is a received message.
 type Delivery struct {
 	Body    string
+	ReplyTo string
 	Headers map[string]string
 	Expires bool // it states an expiry in any form
 	// Settle sends the outcome without waiting for an answer. The reason may be empty.

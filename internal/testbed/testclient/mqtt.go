@@ -33,6 +33,7 @@ func ConnectMQTT(l Login, will *Message) (*MQTTClient, error) {
 	if x := &p.Connect; will != nil {
 		x.WillFlag, x.WillQos, x.WillRetain = true, 1, will.Retain
 		x.WillTopic, x.WillPayload = will.To, []byte(will.Body)
+		x.WillProperties.ResponseTopic, p.Mods.AllowResponseInfo = will.ReplyTo, true
 		x.WillProperties.WillDelayInterval = uint32(will.Delay / time.Second)
 	}
 	return c, c.ask(p.ConnectEncode)
@@ -65,7 +66,7 @@ func (c *MQTTClient) read() {
 }
 
 func (c *MQTTClient) receive(p *packets.Packet) {
-	d := &Delivery{Body: string(p.Payload), Headers: map[string]string{}}
+	d := &Delivery{Body: string(p.Payload), ReplyTo: p.Properties.ResponseTopic, Headers: map[string]string{}}
 	d.Expires = p.Properties.MessageExpiryInterval > 0
 	for _, u := range p.Properties.User {
 		d.Headers[u.Key] = u.Val
@@ -105,6 +106,7 @@ func (c *MQTTClient) ask(encode func(*bytes.Buffer) error) error {
 func (c *MQTTClient) Send(m Message) error {
 	p := packet(packets.Publish, 1)
 	p.TopicName, p.Payload, p.FixedHeader.Retain = m.To, []byte(m.Body), m.Retain
+	p.Properties.ResponseTopic, p.Mods.AllowResponseInfo = m.ReplyTo, true
 	p.Properties.MessageExpiryInterval = uint32((m.TTL + time.Second - 1) / time.Second)
 	for key, value := range m.Headers {
 		addProperty(p, key, value)

@@ -59,9 +59,10 @@ func (c *NativeClient) listen() {
 		line, body, _ := strings.Cut(string(m.Bytes()), "\n")
 		var head message.DestinationDelivery
 		Must(0, json.Unmarshal([]byte(line), &head))
-		d := &Delivery{Body: body, Headers: HeadersOf(head.Properties), Settle: func(o Outcome, reason string) {
+		d := &Delivery{Body: body, ReplyTo: head.ReplyTo, Headers: HeadersOf(head.Properties)}
+		d.Settle = func(o Outcome, reason string) {
 			c.post(Fields{"do": o, "to": c.address, "delivery": head.Delivery, "reason": reason}, "")
-		}}
+		}
 		if !c.login.Manual {
 			d.Settle(Accept, "")
 		}
@@ -123,7 +124,7 @@ func (c *NativeClient) Send(m Message) error {
 	for key, value := range m.Headers {
 		headers = append(headers, [2]string{key, value})
 	}
-	request["headers"] = headers
+	request["headers"], request["replyTo"] = headers, m.ReplyTo
 	_, err := c.Ask(request, m.Body)
 	return err
 }

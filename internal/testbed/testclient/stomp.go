@@ -47,7 +47,8 @@ func (c *STOMPClient) delivery(head, body string) *Delivery {
 		headers[key] = unescape.Replace(value)
 	}
 	return &Delivery{
-		Body: body, Headers: headers, Expires: headers["expires"]+headers["expiration"] != "",
+		Body: body, ReplyTo: headers["reply-to"], Headers: headers,
+		Expires: headers["expires"]+headers["expiration"] != "",
 		Settle: func(o Outcome, reason string) {
 			all := append([]string{"id:" + headers["ack"]}, c.transaction...)
 			if o == Accept {
@@ -112,6 +113,7 @@ func (c *STOMPClient) Send(m Message) error {
 	if m.Priority != nil {
 		add("priority", *m.Priority, true)
 	}
+	add("reply-to", m.ReplyTo, m.ReplyTo != "")
 	add("message-group", m.Group, m.Group != "")
 	add("x-delay", m.Delay.Milliseconds(), m.Delay > 0)
 	add("expiration", m.TTL.Milliseconds(), m.TTL > 0)

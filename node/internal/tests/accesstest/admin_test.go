@@ -147,13 +147,19 @@ func (r *run) checkList(u *user, shown answer) {
 	}
 }
 
-// checkReplyTo checks that completing a bare reply address does not reveal a topic to a user without a right to it.
+// checkReplyTo checks that a bare reply address becomes one to which the user may send, and that a refusal does not
+// reveal a topic to a user without a right to it.
 func (r *run) checkReplyTo(u *user, c *nativeClient, n name) {
 	own := must(c.Ask(fields{"do": "temporary", "at": "anycast"}, "")).At
-	must(c.Ask(fields{"do": "send", "at": own, "replyTo": r.dotted(n)}, ""))
+	_, err := c.Ask(fields{"do": "send", "at": own, "replyTo": r.dotted(n)}, "")
+	if !u.rights.know(topic, n) {
+		r.expect(r.judge(u.rights, send, target{kind: queue, name: n}), err)
+	}
+	if err != nil {
+		return
+	}
 	got := must(c.Ask(fields{"do": "browse", "at": own}, "")).Messages[0].ReplyTo
-	knowsQueue, knowsTopic := u.rights.know(queue, n), u.rights.know(topic, n)
-	if !knowsTopic && (strings.HasPrefix(got, "topic:") || knowsQueue != strings.HasPrefix(got, "queue:")) {
+	if kind, _, _ := strings.Cut(got, ":"); !u.rights.permit(send, kind, n) {
 		panic(fmt.Sprintf("the reply address %v became %s", n, got))
 	}
 }
