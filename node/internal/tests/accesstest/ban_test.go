@@ -1,6 +1,7 @@
 package accesstest
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -15,7 +16,7 @@ import (
 )
 
 func TestASubscriberGetsNothingFromTheTimeOfItsBan(t *testing.T) {
-	for _, away := range []time.Duration{time.Second, 15 * time.Second, 4 * time.Minute} {
+	for _, away := range []time.Duration{time.Second, 15 * time.Second, 4 * time.Minute} { // the token lasts for 2
 		for concurrency, kind := range map[int]string{1: "with positions", 2: "parked"} {
 			t.Run(fmt.Sprint(kind, " after ", away), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) { playBan(t, away, concurrency) })
@@ -27,12 +28,13 @@ func TestASubscriberGetsNothingFromTheTimeOfItsBan(t *testing.T) {
 func playBan(t *testing.T, away time.Duration, concurrency int) {
 	rights := []destinations.Right{{Pattern: "news", Send: true, Consume: true, CreateAddress: true}}
 	settings := &destinations.Config{
-		Auth:   destinations.Auth{JWT: &destinations.JWT{Secret: secret}},
+		Auth:   destinations.Auth{JWT: &destinations.JWT{Secret: secret, MaxAge: 2 * time.Minute}},
 		Users:  []destinations.User{{Name: "backend", Rights: rights}, {Name: "ann", Rights: rights}},
 		Limits: destinations.Limits{SubscriptionExpiry: 10 * time.Minute},
 	}
 	node := bubble.Start(t, server.Config{Settings: settings})
-	news := node.Connect(host.Options{Token: tokenOf("backend")}).Topic("news")
+	backend := func(context.Context) (string, error) { return tokenOf("backend"), nil }
+	news := node.Connect(host.Options{TokenFunc: backend}).Topic("news")
 	device := &kiosk{node: node, router: node.StartRouter(), key: must(identity.New()), user: "ann"}
 	device.start()
 	events := device.runtime.Events(t.Context())
