@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hyroute/hyroute/host/internal/queues"
+	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -27,6 +28,11 @@ func (d destination) consume(
 		return nil, err
 	}
 	handle := func(head *message.DestinationDelivery, body []byte) error {
+		if d.name.Routing == address.Multicast && d.name.Queue == "" { // a job is no copy: dropping it would lose it
+			if admitted, err := d.runtime.admitsFromService(message.ServiceName, head.User); !admitted {
+				return err
+			}
+		}
 		return handler(d.runtime.delivered(head, body))
 	}
 	c, err := d.runtime.layers.queues.Consume(ctx, d.name, handle, queues.Options{

@@ -206,6 +206,8 @@ func (l *loop) dropEvent(event engine.Event, err error) {
 		l.queries.answered(l, e.Job, nil)
 	case *engine.ExplanationAsked:
 		l.queries.answered(l, e.Job, nil)
+	case *engine.CopyReceived:
+		l.queries.answered(l, e.Job, nil)
 	case *engine.PolicyGiven:
 		l.queries.answered(l, e.Job, nil)
 	}

@@ -224,9 +224,24 @@ func (r *Room) SetState(ctx context.Context, state any) error {
 func (r *Room) Events(ctx context.Context) iter.Seq[RoomEvent] {
 	return func(yield func(RoomEvent) bool) {
 		defer r.membership.StopReading()
-		for e, ok := r.membership.Next(ctx); ok && yield(roomEventOf(&e)); e, ok = r.membership.Next(ctx) {
+		for e, ok := r.membership.Next(ctx); ok; e, ok = r.membership.Next(ctx) {
+			if !r.admits(&e) {
+				continue
+			}
+			if !yield(roomEventOf(&e)) {
+				return
+			}
 		}
 	}
+}
+
+// admits judges a message as if its member had sent it straight here, because the node may have made this copy.
+func (r *Room) admits(e *rooms.Event) bool {
+	if e.Kind != rooms.Message || !r.runtime.layers.port.policy.Load().TestsUser() {
+		return true
+	}
+	admitted, _ := r.runtime.admitsCopy(e.Member.ID, r.Self().ID, e.Member.User) // a closed runtime admits nothing
+	return admitted
 }
 
 // Leave flushes the undelivered messages and state, and leaves the room. The member leaves anyway when ctx ends or, if

@@ -1,10 +1,12 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"iter"
+	"strings"
 	"time"
 
 	"github.com/hyroute/hyroute/host/internal/rooms"
@@ -172,20 +174,33 @@ func (l *RoomLog) Read(ctx context.Context, o RoomLogReadOptions) iter.Seq2[*Roo
 				Type: string(b.Type), Position: b.Position, Stored: b.Stored, Boundary: b.boundary,
 			}
 		}
+		var closed error
 		err := l.log.Read(ctx, options, func(i *stored.Item) bool {
+			if admitted, err := l.admits(i); !admitted {
+				closed = err
+				return err == nil
+			}
 			return yield(&RoomLogItem{
 				Type: RoomLogItemType(i.Type), Position: i.Position, ID: i.ID, Time: i.Time, User: i.User, Own: i.Own,
 				Stored: i.Stored, Path: Path(i.Path), value: i.Value, boundary: i.Boundary, trimmedTo: i.TrimmedTo,
 			}, nil)
 		})
-		if err != nil {
+		if err := cmp.Or(closed, err); err != nil {
 			yield(nil, l.room.publicError(err))
 		}
 	}
 }
 
+// admits applies the policy to an entry's user. A document's updates depend on each other, so it needs them all.
+func (l *RoomLog) admits(i *stored.Item) (bool, error) {
+	if i.Own || RoomLogItemType(i.Type) != LogEntry || strings.HasSuffix(l.room.Name(), ".yjs") {
+		return true, nil
+	}
+	return l.room.runtime.admitsFromService(roomwire.LogService, i.User)
+}
+
 // Snapshot replaces all items up to a position by one value. It reports false, and changes nothing, if the log already
-// starts there or later.
+// starts there or later. Replacing the items of others needs the permission manage.
 func (l *RoomLog) Snapshot(ctx context.Context, position string, value any) (bool, error) {
 	encoded, err := l.encode(value)
 	if err != nil {

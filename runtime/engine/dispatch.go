@@ -76,6 +76,8 @@ func (e *Engine) handle(ev Event) {
 		if e.policy.replace(ev) {
 			e.peers.policyChanged()
 		}
+	case *CopyReceived:
+		e.policy.judgeCopy(ev)
 	case *ApplicationAnswered:
 		e.policy.answered(ev)
 	case *ClockSet:

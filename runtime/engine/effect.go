@@ -238,6 +238,15 @@ type PolicyTaken struct {
 	Problem string // what is wrong with the new rules, and where; if it is set, the previous rules stay in force
 }
 
+// CopyJudged answers CopyReceived.
+type CopyJudged struct {
+	Job      uint64
+	Decision string // "yes", "no" or Undecided
+}
+
+// Undecided means that the application has been asked. The host repeats its CopyReceived later.
+const Undecided = "ask"
+
 // SessionStats answers StatsAsked for one session.
 type SessionStats struct {
 	Job, Session   uint64
@@ -293,6 +302,7 @@ func (*Gap) effect()                {}
 func (*PresenceChanged) effect()    {}
 func (*Explained) effect()          {}
 func (*AskApplication) effect()     {}
+func (*CopyJudged) effect()         {}
 func (*PolicyTaken) effect()        {}
 func (*SessionStats) effect()       {}
 func (*Stats) effect()              {}

@@ -199,6 +199,14 @@ type PolicyGiven struct {
 	Rules string // JSON; empty removes the policy
 }
 
+// CopyReceived asks for the policy's decision on a user's message that a service of the node has copied. The core
+// answers with CopyJudged.
+type CopyReceived struct {
+	Job      uint64
+	From, To address.Address
+	User     string
+}
+
 // ApplicationAnswered answers AskApplication.
 type ApplicationAnswered struct {
 	Job      uint64
@@ -244,6 +252,7 @@ func (*DeliveryRefused) event()      {}
 func (*ExplanationAsked) event()     {}
 func (*Restored) event()             {}
 func (*PolicyGiven) event()          {}
+func (*CopyReceived) event()         {}
 func (*ApplicationAnswered) event()  {}
 func (*ClockSet) event()             {}
 func (*StatsAsked) event()           {}

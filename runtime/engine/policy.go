@@ -124,6 +124,21 @@ func (g *policyGate) holdPlain(ev *JSONReceived) (held bool) {
 	return held
 }
 
+// judgeCopy holds nothing, because the copy stays with the host.
+func (g *policyGate) judgeCopy(ev *CopyReceived) {
+	decision := "yes"
+	switch g.resolver.AdmitsCopy(ev.From, ev.To, ev.User) {
+	case policy.No:
+		decision = "no"
+	case policy.Ask:
+		decision = Undecided
+		if p := g.askIncoming(ev.From, ev.To, address.Address{}); p == nil {
+			decision = "no"
+		}
+	}
+	g.emit(&CopyJudged{Job: ev.Job, Decision: decision})
+}
+
 // answered applies the application's decision. It ignores a decision that is not valid for the question.
 func (g *policyGate) answered(ev *ApplicationAnswered) {
 	for _, p := range g.prompts {

@@ -125,6 +125,15 @@ func (c *condition) holds(f *Facts, unknown bool) bool {
 	return false
 }
 
+func (c *condition) testsUser() bool {
+	for _, part := range c.parts {
+		if part.testsUser() {
+			return true
+		}
+	}
+	return c.attribute == user
+}
+
 func (c *condition) maySingleOut(entity address.Address) bool {
 	for _, part := range c.parts {
 		if part.maySingleOut(entity) {

@@ -135,6 +135,19 @@ func (s *Set) Timed() bool {
 	return false
 }
 
+// TestsUser reports whether any rule depends on the sender's user.
+func (s *Set) TestsUser() bool {
+	if s == nil {
+		return false
+	}
+	for _, r := range s.policies[Message].rules {
+		if r.when != nil && r.when.testsUser() {
+			return true
+		}
+	}
+	return false
+}
+
 // MaySingleOut reports whether the rules may treat the entity, with its paths, differently from the runtimes of its
 // domain that no rule names.
 func (s *Set) MaySingleOut(entity address.Address) bool {

@@ -161,6 +161,15 @@ func (r *Resolver) AdmitsUser(from, to address.Address, user string) policy.Deci
 	return a.decision
 }
 
+// AdmitsCopy is AdmitsUser for a message that a service has copied. Only rules that test the user can add anything to
+// the decision about the service's own message.
+func (r *Resolver) AdmitsCopy(from, to address.Address, user string) policy.Decision {
+	if !r.rules.TestsUser() {
+		return policy.Open
+	}
+	return r.AdmitsUser(from, to, user)
+}
+
 // Welcomes reports whether the policy lets a runtime have a direct connection with this one. If no rule applies, the
 // result is the argument known.
 func (r *Resolver) Welcomes(runtime address.Address, known bool) bool {

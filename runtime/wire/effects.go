@@ -70,6 +70,8 @@ func (f *fields) effect(e engine.Effect) {
 			(*steps)(&e.Steps))
 	case *engine.AskApplication:
 		f.line("ask-application", "job question from to peer", &e.Job, &e.Question, &e.From, &e.To, &e.Peer)
+	case *engine.CopyJudged:
+		f.line("copy-judged", "job decision", &e.Job, &e.Decision)
 	case *engine.PolicyTaken:
 		f.line("policy-taken", "job problem", &e.Job, &e.Problem)
 	case *engine.SessionStats:
@@ -148,6 +150,8 @@ func newEffect(verb []byte) engine.Effect {
 		return new(engine.Explained)
 	case "ask-application":
 		return new(engine.AskApplication)
+	case "copy-judged":
+		return new(engine.CopyJudged)
 	case "policy-taken":
 		return new(engine.PolicyTaken)
 	case "session-stats":

@@ -61,6 +61,8 @@ func (f *fields) event(e engine.Event) {
 			&e.Wall, (*bits)(&e.Seed), &e.Domains, &e.Direct, &e.Quiet, &e.Resident)
 	case *engine.PolicyGiven:
 		f.line("policy-given", "job rules", &e.Job, &e.Rules)
+	case *engine.CopyReceived:
+		f.line("copy-received", "job from to user", &e.Job, &e.From, &e.To, &e.User)
 	case *engine.ApplicationAnswered:
 		f.line("application-answered", "job decision", &e.Job, &e.Decision)
 	case *engine.ClockSet:
@@ -139,6 +141,8 @@ func newEvent(verb []byte) engine.Event {
 		return new(engine.Restored)
 	case "policy-given":
 		return new(engine.PolicyGiven)
+	case "copy-received":
+		return new(engine.CopyReceived)
 	case "application-answered":
 		return new(engine.ApplicationAnswered)
 	case "clock-set":

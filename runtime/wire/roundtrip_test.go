@@ -22,6 +22,7 @@ func allEvents() []engine.Event {
 		&engine.StubChanged{}, &engine.StubBlocked{}, &engine.StubWritable{}, &engine.RegistryAnswered{},
 		&engine.RegistrationNotified{}, &engine.SignalReceived{}, &engine.PeerListed{}, &engine.NetworkChanged{}, &engine.StatsAsked{}, &engine.PolicyGiven{}, &engine.ApplicationAnswered{}, &engine.ClockSet{}, &engine.DeliveryTaken{},
 		&engine.DeliveryRefused{}, &engine.ExplanationAsked{}, &engine.Restored{}, &engine.Closing{}, &engine.TimePassed{},
+		&engine.CopyReceived{},
 	}
 }
 
@@ -32,7 +33,7 @@ func allEffects() []engine.Effect {
 		&engine.NameHandle{}, &engine.Transmit{}, &engine.Forward{}, &engine.Hold{}, &engine.Drop{}, &engine.Deliver{},
 		&engine.Discard{}, &engine.Settle{}, &engine.GiveUpAnswer{}, &engine.Release{}, &engine.Signal{},
 		&engine.DialPeer{}, &engine.AnswerPeer{}, &engine.RestartPeer{}, &engine.SessionStats{}, &engine.AskApplication{}, &engine.PolicyTaken{}, &engine.Stats{}, &engine.Routed{}, &engine.PathChanged{}, &engine.SessionReset{},
-		&engine.Gap{}, &engine.PresenceChanged{}, &engine.Explained{}, &engine.Wake{},
+		&engine.Gap{}, &engine.PresenceChanged{}, &engine.Explained{}, &engine.Wake{}, &engine.CopyJudged{},
 	}
 }
 

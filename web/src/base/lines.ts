@@ -49,6 +49,7 @@ export type Event =
   | { verb: "explanation-asked"; job: number; from: string; to: string; wish?: "never" | undefined }
   | { verb: "restored"; wall: number; seed: string; domains: string[]; direct: boolean; quiet: boolean; resident?: boolean }
   | { verb: "policy-given"; job: number; rules?: string | undefined }
+  | { verb: "copy-received"; job: number; from: string; to: string; user?: string | undefined }
   | { verb: "application-answered"; job: number; decision: string }
   | { verb: "clock-set"; local: number }
   | { verb: "stats-asked"; job: number }
@@ -85,6 +86,7 @@ export type Effect =
   | { verb: "gap"; peer: string; session: number }
   | { verb: "explained"; job: number; by: By; stub: number; peer: string; path: Path; reason: string; steps: number[] }
   | { verb: "ask-application"; job: number; question: "message" | "path"; from: string; to: string; peer: string }
+  | { verb: "copy-judged"; job: number; decision: string }
   | { verb: "policy-taken"; job: number; problem: string }
   | {
       verb: "session-stats"; job: number; session: number; peer: string; stub: number; lane: string; path: Path; rtt: number; acknowledged: number;

@@ -166,6 +166,7 @@ export class Bridge implements Performer {
         return this.#counters.push(effect);
       case "stats":
         return queries.answer(effect.job, [...this.#counters.splice(0), effect]);
+      case "copy-judged":
       case "policy-taken":
       case "explained":
         return queries.answer(effect.job, effect);

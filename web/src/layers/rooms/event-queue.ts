@@ -51,6 +51,8 @@ export class EventQueue {
   /** Whether a `join` or `leave`, and all behind it, must wait until the next `schedule`. */
   holdsChanges: ((handlesHost: boolean) => boolean) | undefined;
   term = { acted: 0 };
+  /** This member's ID. */
+  address = "";
   readonly #label: string;
   readonly #port: Port;
   readonly #handlers: Partial<Record<Name, readonly Handler[]>> = {};
@@ -255,6 +257,10 @@ export class EventQueue {
       for (const item of items) {
         if (items !== source()) break;
         if (item.name === "message") {
+          // The node may have made this copy, so it is judged as if its member had sent it straight here.
+          const verdict = this.#port.admitsCopy?.(item.member.id, this.address, item.member.user);
+          const refused = verdict && !(await verdict.catch(() => false));
+          if (refused) this.#remove(item);
           while (item.reader.more && this.#reading && items.has(item)) {
             this.#taken = item.number;
             this.#sender = item.member.id;
