@@ -107,7 +107,9 @@ func TestWhoMayErase(t *testing.T) {
 		if told[1].ID != all[0].ID || told[2].ID != all[2].ID || bob.Info().Entries != 1 {
 			s.t.Errorf("bob is told of %s and %s, and the log has %+v", told[1].ID, told[2].ID, bob.Info())
 		}
-		must(bob.Snapshot(s.ctx, all[1].Position, "ab"))
+		_, err = bob.Snapshot(s.ctx, all[1].Position, "ab")
+		wantError(s.t, err, host.Refused, "forbidden")
+		must(alice.Snapshot(s.ctx, all[1].Position, "ab"))
 		_, err = alice.Erase(s.ctx, all[1].ID)
 		wantError(s.t, err, host.Refused, "not-erasable")
 	})
