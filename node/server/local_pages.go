@@ -15,8 +15,6 @@ var (
 		"list other hosts in --origins")
 	errForeignName = errors.New("a node on loopback without logins is served only under a local name, such as " +
 		"localhost; list other hosts in --origins")
-	errForeignMetrics = errors.New("a metrics listener on loopback is served only under a local name, such as " +
-		"localhost; list other hosts in --origins, or have your proxy set X-Forwarded-For")
 )
 
 // onlyLocalPages keeps other sites away from the WebSockets and the console of a node that is meant for one computer.
@@ -33,22 +31,6 @@ func (s *Server) onlyLocalPages(next http.Handler) http.Handler {
 		}
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusForbidden)
-			return
-		}
-		next.ServeHTTP(w, r)
-	})
-}
-
-// onlyLocalNames keeps a rebound page from a metrics listener on loopback. That listener asks for no login, so the
-// node's logins and its public URL change nothing here.
-func (s *Server) onlyLocalNames(next http.Handler) http.Handler {
-	if beyondLoopback(s.config.Metrics) {
-		return next
-	}
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !origins.HasLocalName(r, s.config.Domain) && !origins.IsProxied(r) && !origins.ListsHost(r, s.config.Origins) {
-			s.logRefusedPage(r, errForeignMetrics)
-			http.Error(w, errForeignMetrics.Error(), http.StatusForbidden)
 			return
 		}
 		next.ServeHTTP(w, r)
