@@ -20,7 +20,8 @@ func TestAPolicyAgainstAUserCoversTheNodesCopies(t *testing.T) {
 		p := &provider{user: "bob"}
 		p.org.Store([]any{"a"})
 		bob := connect(t, url, host.Options{
-			TokenFunc: p.issue, Policy: fmt.Sprintf(rule, decision), Decide: func(host.Question) string { return host.No },
+			TokenFunc: p.issue, Policy: fmt.Sprintf(rule, decision),
+			Decide: func(host.Question) string { return host.No },
 		})
 		open := func(r *host.Runtime) (*host.Room, *host.RoomLog) {
 			room, err := r.Join(ctx, fmt.Sprint("a.chat", i), host.JoinOptions{DirectLimit: new(0)})

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"iter"
-	"strings"
 	"time"
 
 	"github.com/hyroute/hyroute/host/internal/rooms"
@@ -193,7 +192,7 @@ func (l *RoomLog) Read(ctx context.Context, o RoomLogReadOptions) iter.Seq2[*Roo
 
 // admits applies the policy to an entry's user. A document's updates depend on each other, so it needs them all.
 func (l *RoomLog) admits(i *stored.Item) (bool, error) {
-	if i.Own || RoomLogItemType(i.Type) != LogEntry || strings.HasSuffix(l.room.Name(), ".yjs") {
+	if i.Own || RoomLogItemType(i.Type) != LogEntry || roomwire.IsDocument(l.room.Name()) {
 		return true, nil
 	}
 	return l.room.runtime.admitsFromService(roomwire.LogService, i.User)

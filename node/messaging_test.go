@@ -108,7 +108,8 @@ func TestTheRegistryShowsANameOnlyToThoseWhoMayMessageIt(t *testing.T) {
 		answers := func() (all []fields) {
 			for _, kind := range []string{"read", "update", "delete"} {
 				for _, resource := range []string{x, label} {
-					all = append(all, stranger.expect(404, stranger.jsonTo(registry, kind, `{"resource":"`+resource+`"}`)))
+					request := stranger.jsonTo(registry, kind, `{"resource":"`+resource+`"}`)
+					all = append(all, stranger.expect(404, request))
 				}
 			}
 			return append(all, stranger.expect(404, stranger.jsonTo(x, "update", `{}`)))

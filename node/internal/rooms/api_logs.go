@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"strings"
 
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/auth"
@@ -21,14 +20,6 @@ import (
 var ErrInDoubt = errors.New("the node's storage has stopped")
 
 var errSecretLog = &refusal{409, roomwire.ReasonWrongSecret, "the room has a secret, so only members can use its log"}
-
-// IsDocument reports whether Yjs providers use a room of this name. Only the name counts, because no member can change
-// it. An escaped dot belongs to an ID, such as that of a chat which a user has called notes.yjs.
-func IsDocument(room string) bool {
-	name, found := strings.CutSuffix(room, yjsSuffix)
-	backslashes := len(name) - len(strings.TrimRight(name, `\`))
-	return found && backslashes%2 == 0
-}
 
 // APILogs serves the logs of rooms to API clients. An API client has the permissions that it would have as a member,
 // but cannot present a room's secret.

@@ -7,7 +7,6 @@ import (
 
 // The messages of Yjs providers that cannot change a document (docs/internals/yjs-protocol.md).
 const (
-	yjsSuffix    = ".yjs"
 	yjsPull      = 0
 	yjsAwareness = 4
 )
@@ -15,7 +14,7 @@ const (
 // readOnlyPart returns the messages of a read-only member's batch that may be delivered. These are only the messages
 // that a Yjs provider needs to read a document.
 func readOnlyPart(r *room, b *roomwire.Batch) (body []byte) {
-	if !IsDocument(r.name) {
+	if !roomwire.IsDocument(r.name) {
 		return nil
 	}
 	for rest := b.Body; len(rest) > 0; {

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
+	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/budget"
-	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/runtime/jsontext"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -85,7 +85,7 @@ func (c *call) readValue(memory *budget.Budget, limit int) *response {
 // update is not mistaken for text.
 func (c *call) contentType() string {
 	declared := c.request.Header.Get("Content-Type")
-	if c.route.pattern == logPattern && rooms.IsDocument(c.name) && (declared == "" || declared == formType) {
+	if c.route.pattern == logPattern && roomwire.IsDocument(c.name) && (declared == "" || declared == formType) {
 		return bytesType
 	}
 	return declared

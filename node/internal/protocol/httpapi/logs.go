@@ -7,6 +7,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -66,7 +67,7 @@ func (s *Service) listLogs(c *call) *response {
 }
 
 func (s *Service) appendToLog(c *call) pending {
-	document := rooms.IsDocument(c.name)
+	document := roomwire.IsDocument(c.name)
 	trim := c.query.Get("trim")
 	switch {
 	case document && c.value.form != message.Bytes: // every editor would report the document as damaged

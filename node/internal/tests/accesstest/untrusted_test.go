@@ -40,7 +40,9 @@ var (
 		{"yjs", rights{{name{"rooms", "S", "plan", "yjs"}, "", writing}}},
 		{"backend-documents", rights{{name{"rooms", "S", "plan", "yjs"}, "", []string{observe}}}},
 		{"http-api", rights{{name{"rooms", "S", "inbox", "eve"}, "", []string{observe}}}},
-		{"tenants", rights{{name{"rooms", "S", "acme", anyWords}, "", writing}, {name{"S", "acme", anyWords}, "", using}}},
+		{"tenants", rights{
+			{name{"rooms", "S", "acme", anyWords}, "", writing}, {name{"S", "acme", anyWords}, "", using},
+		}},
 	}
 )
 
@@ -89,7 +91,8 @@ func TestAnUntrustedClientStaysWithinItsRights(t *testing.T) {
 		})
 	}
 	t.Log(tally)
-	for _, event := range []string{"accepted", "answered", "read a secret", "snapshot refused", "snapshot of a document"} {
+	events := []string{"accepted", "answered", "read a secret", "snapshot refused", "snapshot of a document"}
+	for _, event := range events {
 		if tally[event] == 0 && !tier.Narrowed(usualSeeds) {
 			t.Errorf("no seed had the event %q", event)
 		}
