@@ -58,11 +58,13 @@ test("esbuild, as one CommonJS file", async () => {
 });
 
 test("esbuild, as one ES module, through a proxy", async (t) => {
+  const published = await startNode(await freePort(), "localhost", ["--anonymous"]); // it gets a public name
+  t.after(published.stop);
   let tunnels = 0;
   const proxy = createServer().listen(0, "127.0.0.1");
   proxy.on("connect", (_, client) => {
     tunnels++;
-    const server = connectTcp(node.port, "127.0.0.1", () => client.write("HTTP/1.1 200 OK\r\n\r\n"));
+    const server = connectTcp(published.port, "127.0.0.1", () => client.write("HTTP/1.1 200 OK\r\n\r\n"));
     client.pipe(server).pipe(client);
     for (const socket of [client, server]) socket.on("error", () => socket.destroy());
   });

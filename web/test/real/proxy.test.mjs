@@ -49,7 +49,7 @@ test("an answer that is no upgrade is explained as in Go", async (t) => {
 });
 
 test("messages go through the tunnel of HTTP_PROXY, with its login", async (t) => {
-  const node = await startNode(await freePort(), "node.test");
+  const node = await startNode(await freePort(), "node.test", ["--anonymous"]);
   t.after(node.stop);
   const proxy = await listen(t);
   proxy.on("connect", ({ url, headers }, client) => {
@@ -97,7 +97,7 @@ async function socksProxy(t, port) {
 }
 
 test("messages go through a SOCKS proxy, which resolves the name", async (t) => {
-  const node = await startNode(await freePort(), "node.test");
+  const node = await startNode(await freePort(), "node.test", ["--anonymous"]);
   t.after(node.stop);
   const proxy = await socksProxy(t, node.port);
   setProxyVariables(t, { HTTP_PROXY: `socks5://al:wrong@${proxy.host}` });
