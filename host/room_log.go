@@ -199,7 +199,7 @@ func (l *RoomLog) admits(i *stored.Item) (bool, error) {
 }
 
 // Snapshot replaces all items up to a position by one value. It reports false, and changes nothing, if the log already
-// starts there or later. Replacing the items of others needs the permission manage.
+// starts there or later. If the log has items of others, it needs the permission manage.
 func (l *RoomLog) Snapshot(ctx context.Context, position string, value any) (bool, error) {
 	encoded, err := l.encode(value)
 	if err != nil {

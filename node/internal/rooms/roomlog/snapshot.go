@@ -79,16 +79,17 @@ func (l *log) wants(q *roomwire.LogRequest) bool {
 	return q.Rewrite || q.Index > l.snapshot.index
 }
 
-// mayReplace reports whether the sender of a snapshot could also erase all that the log has up to an index.
-func (l *log) mayReplace(by Eraser, index uint64) bool {
+// mayReplace reports whether the sender of a snapshot could also erase all that the log has. Later entries count too,
+// because nobody can erase them once the log has a snapshot.
+func (l *log) mayReplace(by Eraser) bool {
 	if by.Manages {
 		return true
 	}
 	if l.snapshot.id != 0 && !by.isAuthorOf(&l.snapshot.parts[0]) {
 		return false
 	}
-	for i := 0; i < len(l.batches) && l.batches[i].start < index; i++ {
-		if b := &l.batches[i]; !by.isAuthorOf(&b.block) && b.visible(l.start, index) > 0 {
+	for i := range l.batches {
+		if b := &l.batches[i]; !by.isAuthorOf(&b.block) && b.visible(l.start, b.end()) > 0 {
 			return false
 		}
 	}

@@ -43,8 +43,16 @@ func TestASnapshotReplacesOnlyWhatItsSenderMayErase(t *testing.T) {
 	}
 	expect(ann, true, "her own entry")
 	expect(ann, true, "her own snapshot")
+	must(0, ann.Append(ctx, "line"))
+	var own string
+	for item, err := range ann.Read(ctx, host.RoomLogReadOptions{NoFollow: true}) {
+		own = must(item, err).Position
+	}
 	expect(bob, false, "another's snapshot")
 	expect(ann, false, "another's entry")
+	if taken, err := ann.Snapshot(ctx, own, "summary"); taken || err == nil {
+		t.Errorf("before another's entry, which could no longer be erased: got %t and %v", taken, err)
+	}
 	expect(moderator, true, "with manage")
 	expect(ann, false, "the moderator's snapshot")
 }
