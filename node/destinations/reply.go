@@ -13,7 +13,10 @@ func (r *Resolver) ReplyTo(request Request) (uri string, err error) {
 	request.Use = Send
 	rules := r.rules.Load()
 	to, err := r.locate(rules, rules.transports[request.Transport], &request)
-	if err != nil && request.User == nil { // without logins, it may be any text that the consumer understands
+	anyText := request.User == nil // without logins, it may be whatever the consumer understands
+	// The sender may be a peer that this node does not send to. It may also send to any peer; see decide.
+	unknownPeer := to.Host != "" && request.User != nil && !request.User.FromToken && !rules.hasPeer(to.Host)
+	if err != nil && (anyText || unknownPeer) {
 		return r.Qualify(request.Transport, request.Name), nil
 	}
 	if err == nil {
@@ -23,6 +26,11 @@ func (r *Resolver) ReplyTo(request Request) (uri string, err error) {
 		return "", fmt.Errorf("%w; the sender must be able to send to its reply address %.200q", err, request.Name)
 	}
 	return to.Destination.String(), nil
+}
+
+func (rules *rules) hasPeer(host string) bool {
+	_, ok := rules.peers[host]
+	return ok
 }
 
 func (r *Resolver) authorizeReply(request *Request, to *Resolution) error {

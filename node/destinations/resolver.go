@@ -230,7 +230,7 @@ func (r *Resolver) locate(rules *rules, t *transport, request *Request) (Resolut
 		res.Host = ""
 	}
 	if res.Host != "" {
-		if _, ok := rules.peers[res.Host]; !ok {
+		if !rules.hasPeer(res.Host) {
 			return res, refuse(address.UnknownHost, res.Host)
 		}
 		return res, nil
