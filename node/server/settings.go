@@ -197,7 +197,8 @@ func (s *settings) mayReplace(old *settings) error {
 			"jsonMessageSize, relayBuffer or sendBuffer needs a restart")
 	case !s.Events.Equal(old.Events):
 		return errors.New("CONFIG_RESTART_NEEDED: changing events needs a restart")
-	case (old.Auth.JWT != nil || old.forbidsAnonymous()) && s.Auth.JWT == nil && !s.forbidsAnonymous():
+	case old.Auth.JWT != nil && s.Auth.JWT == nil && !s.forbidsAnonymous(),
+		old.forbidsAnonymous() && s.Auth.JWT == nil && s.AllowsAnonymous():
 		return errors.New("CONFIG_AUTH_GONE: removing auth.jwt or `anonymous: false` opens the node, which needs a restart")
 	case !old.HasLogins() && !old.IsLocal() && s.IsLocal():
 		return errors.New("CONFIG_AUTH_GONE: removing `anonymous: true` gives the connected clients the permission " +
