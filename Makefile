@@ -219,12 +219,16 @@ test-all: test ## run those and all integration tests
 test-rest: export TIER = integration
 test-rest: bin/logs/unit-concurrent.json
 test-rest: needs-clients needs-filesystems needs-monitoring needs-turn test-tools workerd bin/image/index.json
+	@$(MAKE) -k -j2 parts-with-limits parts-without-limits
+
+parts-with-limits:
 	@status=0; \
-	$(MAKE) -k -j1 $(addprefix idle-,integration-virtual integration-sequential test-32bit) & \
 	$(MAKE) -k -j2 timed-e2e idle-integration-binaries || status=1; \
 	$(MAKE) -k -j2 MODE=durable $(addprefix timed-,edge package endurance interop compat scenarios monitoring) || status=1; \
-	$(MAKE) -k -j1 $(addprefix timed-,guides integration-concurrent integration-web) || status=1; \
-	wait $$! && exit $$status
+	$(MAKE) -k -j1 $(addprefix timed-,guides integration-concurrent integration-web) && exit $$status
+
+parts-without-limits:
+	@$(MAKE) -k -j1 $(addprefix idle-,integration-virtual integration-sequential test-32bit)
 
 bin/logs/unit-%.json: bin/gotest $(go_sources) $(wildcard *.go) $(call sources,e2e scenarios wasm,-name '*.go')
 	@$(MAKE) unit-$* TIER=unit
