@@ -11,7 +11,7 @@ const (
 	Backend                 // a service of the provider; always routed through the node (steps 4-5)
 	Signalling              // a component that sets up direct connections; always through the node (step 25)
 	Runtime                 // a runtime or a component of one
-	Publish                 // <object>/changes and the like: local subscribers and the domain's node
+	Publish                 // <data object>/changes and the like: local subscribers and the domain's node
 	Entity                  // an endpoint, data object or user; looked up in the registry (steps 8-17)
 	Shared                  // a queue:// or topic:// destination, hosted by a node
 )
@@ -34,7 +34,7 @@ func classOf(scheme, host, path string) Class {
 	if scheme == "runtime" {
 		return classOfComponent(below(path))
 	}
-	if isPublishPath(below(path)) {
+	if isPublishPath(scheme, below(path)) {
 		return Publish
 	}
 	return Entity
@@ -60,7 +60,11 @@ func classOfComponent(sub string) Class {
 }
 
 // isPublishPath reports whether the sub-path of an entity is a publish address, which can have many listeners.
-func isPublishPath(sub string) bool {
+// Applications choose the paths under hyperty://, so there only the registry's notifications are published.
+func isPublishPath(scheme, sub string) bool {
+	if scheme == "hyperty" {
+		return sub == "registration"
+	}
 	first, _, _ := strings.Cut(sub, "/")
 	switch first {
 	case "children":
@@ -69,4 +73,9 @@ func isPublishPath(sub string) bool {
 		return sub == first
 	}
 	return false
+}
+
+// IsRegistration reports whether a is <entity>/registration, at which only the entity's registry may publish.
+func (a Address) IsRegistration() bool {
+	return a.Class() == Publish && a.url[a.parts.entityEnd():] == "/registration"
 }

@@ -104,6 +104,10 @@ func (r *Resolver) onward(from, to address.Address, never, plain bool, hint *Hin
 		route.Steps |= stepsBackend
 		r.byNode(to.Domain())
 	case address.Signalling, address.Publish:
+		if to.IsRegistration() {
+			r.reject("unsupported-address")
+			return
+		}
 		route.Steps |= stepRelayMeanwhile
 		r.byNode(to.Domain())
 	case address.Runtime:
