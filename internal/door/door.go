@@ -8,7 +8,7 @@ import (
 )
 
 // Version is the ABI version, which the export abi_version returns.
-const Version = 9
+const Version = 10
 
 var errClosed = errors.New("door: there is no machine yet: open or restore first")
 

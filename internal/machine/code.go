@@ -15,7 +15,7 @@ import (
 )
 
 // abiVersion is the version of wasm/ABI.md that this package implements.
-const abiVersion = 9
+const abiVersion = 10
 
 // memoryPages is the memory limit of one instance, 512 MiB, in pages of pageSize bytes.
 const (

@@ -11,6 +11,7 @@ import (
 // deliveries tracks the messages that were handed to listeners and are not yet acknowledged or refused.
 type deliveries struct {
 	*env
+	onAccepted func(peer address.Address) // called when a listener has accepted a message of another runtime
 
 	last     uint64 // most recent delivery ID
 	open     ledger.Ledger[*delivery]
@@ -29,6 +30,7 @@ type delivery struct {
 	message  *message
 	json     uint64
 	receipt  session.Receipt
+	peer     address.Address // the runtime that sent a session message
 	listener address.Address
 }
 
@@ -83,7 +85,7 @@ func (ds *deliveries) startPlain(ev *JSONReceived) {
 }
 
 func (ds *deliveries) startSession(a *session.Arrived) {
-	ds.start(&delivery{receipt: a.Receipt}, &Deliver{
+	ds.start(&delivery{receipt: a.Receipt, peer: a.Peer}, &Deliver{
 		Session: a.Receipt.Session, First: a.First, Last: a.Last, From: a.From, To: a.To, Path: pathName(a.Direct),
 	})
 }
@@ -148,6 +150,9 @@ func (ds *deliveries) taken(events []Event) (n int) {
 			d.message.listenerAcknowledged()
 		case d.json == 0:
 			ds.receipts = append(ds.receipts, d.receipt)
+			if !ev.Automatic {
+				ds.onAccepted(d.peer)
+			}
 		}
 		ds.spare.Give(d)
 	}
@@ -200,6 +205,9 @@ func (ds *deliveries) snapshot(c *snapshot.Codec, o *outbox) {
 		snapshotReceipt(c, &d.receipt)
 		if c.Since(8) && d.counts() {
 			c.Address(&d.listener)
+		}
+		if c.Since(19) {
+			c.Address(&d.peer)
 		}
 		if c.Reading() {
 			ds.track(d)

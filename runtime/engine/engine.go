@@ -139,7 +139,7 @@ func assemble(c Config) *Engine {
 		byName: map[address.Address][]*claim{}, perPeer: map[address.Address]int{},
 	}
 	e.grace = restartGrace{env: v, inbox: &e.inbox}
-	e.deliveries = deliveries{env: v}
+	e.deliveries = deliveries{env: v, onAccepted: e.peers.messageAccepted}
 	e.policy = policyGate{env: v, inbox: &e.inbox}
 	return e
 }

@@ -37,6 +37,9 @@ type MessagePosted struct {
 	Response bool           // the message answers a request, so it may bypass a full session window
 	Lazy     bool           // nobody awaits the outcome, so the acknowledgement may be piggybacked on other traffic
 	Sliding  bool           // Deadline and Answer count from the last progress of what the message waits behind
+	// Automatic is set if the host sends the message without the application's doing, as it does a refusal. Such a
+	// message does not entitle its recipient to a direct connection.
+	Automatic bool
 }
 
 // AnswerReceived reports that a response to the request Msg has arrived.
@@ -165,7 +168,12 @@ type PeerListed struct {
 type NetworkChanged struct{}
 
 // DeliveryTaken reports that the listener has accepted a message. It is the application-level acknowledgement.
-type DeliveryTaken struct{ Delivery uint64 }
+type DeliveryTaken struct {
+	Delivery uint64
+	// Automatic is set if the host took the message itself, and no listener did. Such a message does not entitle its
+	// sender to a direct connection.
+	Automatic bool
+}
 
 // DeliveryRefused reports that the listener cannot accept a message.
 type DeliveryRefused struct {

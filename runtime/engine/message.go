@@ -17,6 +17,7 @@ type envelope struct {
 	preference Wish
 	response   bool
 	lazy       bool
+	automatic  bool
 }
 
 // message is a message that was posted in this runtime. Its fields belong to the send path (outbox, router and
@@ -209,5 +210,8 @@ func (m *message) snapshot(c *snapshot.Codec) {
 	if c.Since(15) {
 		c.Uint64(&m.sliding)
 		c.Address(&m.answerFrom)
+	}
+	if c.Since(19) {
+		c.Bool(&m.automatic)
 	}
 }

@@ -57,6 +57,7 @@ func (o *outbox) post(ev *MessagePosted) {
 	m.preference = ev.Wish
 	m.response = ev.Response
 	m.lazy = ev.Lazy
+	m.automatic = ev.Automatic
 	m.deadline = o.now + within
 	if ev.Sliding {
 		m.sliding = within

@@ -18,7 +18,7 @@ func (b *peerBacklog) hold(m *message, r *resolver.Route) bool {
 	switch {
 	case b.hasFlowOf(m), t.flights.wouldOvertake(m.to.Entity(), r):
 	case r.Wait && !b.conn.usable():
-		b.conn.connectFor(r)
+		b.conn.connectFor(m, r)
 		if b.timedOut || !b.conn.expected() {
 			return false
 		}

@@ -17,6 +17,10 @@ type peerConn struct {
 	awaitsNode bool // dial as soon as the peer's node is connected
 	backlog    peerBacklog
 
+	// A direct connection reveals this runtime's IP addresses, so only a trusted peer gets one by default.
+	trusted bool      // the application has sent to the peer, or a listener has accepted a message from it
+	held    heldOffer // the latest offer that came before the peer was trusted
+
 	// The following fields describe the current connection attempt.
 	attempt     uint64
 	stub        uint64
@@ -35,6 +39,13 @@ type peerConn struct {
 	retryAt  uint64   // earliest time of the next attempt
 	refused  bool     // the backoff follows a refusal, so nothing shortens it
 	noPath   noPathPause
+}
+
+// heldOffer is an offer that waits for its peer to be trusted. An offer travels beside the peer's first message, and so
+// often arrives before a listener has accepted that.
+type heldOffer struct {
+	attempt uint64 // 0 if there is no offer
+	until   uint64 // end of the peer's wait for an answer; afterwards this side has to dial
 }
 
 const maxEndedAttempts = 4
@@ -61,14 +72,57 @@ func (p *peerConn) expected() bool { return p.phase != idle || p.awaitsNode }
 
 // connectFor dials for a message, unless the peer has said that its run has no WebRTC. A message that must not use the
 // relay dials anyway, because no hello would tell of the peer's next run.
-func (p *peerConn) connectFor(r *resolver.Route) {
+func (p *peerConn) connectFor(m *message, r *resolver.Route) {
+	if !m.automatic {
+		p.trust()
+	}
 	if r.Only || !p.table.sessions.RelayOnly(p.peer) {
 		p.connect()
 	}
 }
 
-// connect dials the peer, unless an attempt is in progress or a backoff or limit forbids one. If the peer's node is
-// disconnected, the dial is deferred until the node connects.
+// trust lets the peer have a direct connection, and takes up its held offer.
+func (p *peerConn) trust() {
+	t := p.table
+	p.trusted = true
+	offer := p.held
+	if offer.attempt == 0 {
+		return
+	}
+	p.held = heldOffer{}
+	if t.sessions.RelayOnly(p.peer) || !t.mayConnect(p.peer) {
+		return
+	}
+	admitted := t.admit(p)
+	switch {
+	case !admitted:
+	case t.now < offer.until:
+		p.answer(offer.attempt)
+	default:
+		p.connect()
+	}
+}
+
+// holdOffer keeps an offer until the peer is trusted. If the peer has to repeat the offer, it is refused, so that
+// messages which wait for a direct connection take the relay, where a listener can accept them.
+func (p *peerConn) holdOffer(attempt uint64) {
+	t := p.table
+	if p.held.attempt != attempt {
+		p.held = heldOffer{attempt, t.now + t.numbers.Connect}
+		return
+	}
+	p.endHeldOffer()
+	t.emit(&Signal{Peer: p.peer, Kind: "refuse", Attempt: attempt})
+}
+
+// endHeldOffer notes that the peer no longer waits for an answer to the held offer.
+func (p *peerConn) endHeldOffer() {
+	p.held.until = 0
+	p.rememberAttempt(p.held.attempt)
+}
+
+// connect dials the peer, unless an attempt is in progress, a backoff or limit forbids one, or the peer may not have a
+// direct connection. If the peer's node is disconnected, the dial is deferred until the node connects.
 func (p *peerConn) connect() {
 	t := p.table
 	p.sentTo = true
@@ -76,8 +130,9 @@ func (p *peerConn) connect() {
 		t.nodes.superseded(p.peer.Domain()) {
 		return
 	}
-	p.awaitsNode = !t.nodes.open(p.peer.Domain()).isAdmitted()
-	if p.awaitsNode {
+	welcome := t.resolver.Welcomes(p.peer, p.trusted)
+	p.awaitsNode = welcome && !t.nodes.open(p.peer.Domain()).isAdmitted()
+	if !welcome || p.awaitsNode {
 		return
 	}
 	if _, _, holdDown := t.sessions.Channels(p.peer); t.now < holdDown {
@@ -121,6 +176,7 @@ func (p *peerConn) knownToHost() bool { return !p.offerDue || p.tries > 1 }
 func (p *peerConn) begin(phase peerPhase, attempt uint64) {
 	t := p.table
 	p.phase = phase
+	p.held = heldOffer{}
 	p.attempt = attempt
 	p.stub = t.ids.nextStub()
 	p.offerer = phase == dialing
@@ -255,7 +311,7 @@ func (p *peerConn) tearDown(reason string) {
 	}
 	if p.phase != idle {
 		t.active--
-		p.rememberAttempt()
+		p.rememberAttempt(p.attempt)
 	}
 	p.phase = idle
 	p.offerDue = false
@@ -283,8 +339,8 @@ func (p *peerConn) backOff(refused bool) {
 	p.retryAt = t.now + pause
 }
 
-func (p *peerConn) rememberAttempt() {
-	p.ended = append(p.ended, p.attempt)
+func (p *peerConn) rememberAttempt(attempt uint64) {
+	p.ended = append(p.ended, attempt)
 	if len(p.ended) > maxEndedAttempts {
 		p.ended = p.ended[1:]
 	}
@@ -345,4 +401,10 @@ func (p *peerConn) snapshot(c *snapshot.Codec, o *outbox) {
 	snapshot.Slice(c, &p.ended, c.Uint64)
 	p.backlog.queue.snapshot(c, o, &p.backlog)
 	p.noPath.snapshot(c)
+	if c.Since(19) {
+		c.Bool(&p.trusted)
+		snapshotNumbers(c, &p.held.attempt, &p.held.until)
+	} else {
+		p.trusted = p.sentTo // stored(0.9.0)
+	}
 }

@@ -7,9 +7,11 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
+var anyPeerMayConnect = &PolicyGiven{Job: 1, Rules: `{"peer":{"rules":[{"decision":true}]}}`}
+
 func TestOffersAreAcceptedUpTo64Connections(t *testing.T) {
 	e, _, _ := New(Config{Runtime: self, Seed: 1, Direct: true})
-	e.Step(0, &StubChanged{Stub: 1, Status: StatusLive})
+	e.Step(0, anyPeerMayConnect, &StubChanged{Stub: 1, Status: StatusLive})
 	accepted := 0
 	for i := range 70 {
 		now := Instant(i) * 6001 // just under ten a minute

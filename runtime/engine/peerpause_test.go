@@ -91,7 +91,7 @@ func TestANewNetworkIsTriedAtOnce(t *testing.T) {
 			for _, sending := range []bool{true, false} {
 				d := newDialLog()
 				if !sending {
-					d.step(&SignalReceived{Peer: unreachablePeer, Kind: "offer", Attempt: 1})
+					d.step(anyPeerMayConnect, &SignalReceived{Peer: unreachablePeer, Kind: "offer", Attempt: 1})
 				}
 				d.wait(seconds, sending)
 				d.seconds = nil

@@ -147,29 +147,56 @@ func (t *peerTable) signalReceived(ev *SignalReceived) {
 		return
 	}
 	switch p := t.find(ev.Peer); {
-	case ev.Kind != "offer":
-		if p != nil && p.attempt == ev.Attempt {
-			p.signalled(ev.Kind)
-		}
-	case p != nil && p.hasEnded(ev.Attempt):
-		t.emit(&Signal{Peer: ev.Peer, Kind: "bye", Attempt: ev.Attempt})
-	case !t.accept(ev.Peer):
-		t.emit(&Signal{Peer: ev.Peer, Kind: "refuse", Attempt: ev.Attempt})
-	default:
-		t.open(ev.Peer).answer(ev.Attempt)
+	case ev.Kind == "offer":
+		t.offerReceived(p, ev.Peer, ev.Attempt)
+	case p == nil:
+	case p.attempt == ev.Attempt:
+		p.signalled(ev.Kind)
+	case p.held.attempt == ev.Attempt && ev.Kind == "bye":
+		p.endHeldOffer()
 	}
 }
 
-// accept decides whether to accept an offer from a peer, and applies the connection and rate limits. If no policy rule
-// applies, it accepts peers of this runtime's domain and peers to which this runtime has sent messages.
-func (t *peerTable) accept(peer address.Address) bool {
-	p := t.byPeer[peer]
+// offerReceived answers, holds or refuses an offer. p is the peer's entry, or nil. If no policy rule applies, only a
+// trusted peer gets an answer.
+func (t *peerTable) offerReceived(p *peerConn, peer address.Address, attempt uint64) {
+	if p != nil && p.hasEnded(attempt) {
+		t.emit(&Signal{Peer: peer, Kind: "bye", Attempt: attempt})
+		return
+	}
+	if t.mayConnect(peer) {
+		p = t.open(peer)
+		if !t.resolver.Welcomes(peer, p.trusted || p.phase != idle) {
+			p.holdOffer(attempt)
+			return
+		}
+		admitted := t.admit(p)
+		if admitted {
+			p.answer(attempt)
+			return
+		}
+	}
+	t.emit(&Signal{Peer: peer, Kind: "refuse", Attempt: attempt})
+}
+
+// messageAccepted trusts a peer whose message a listener has accepted.
+func (t *peerTable) messageAccepted(peer address.Address) {
+	if t.config.Direct && !peer.IsZero() {
+		t.open(peer).trust()
+	}
+}
+
+// mayConnect reports whether the host and the policy allow a direct connection to a peer that is trusted.
+func (t *peerTable) mayConnect(peer address.Address) bool {
 	domain := peer.Domain()
-	familiar := domain == t.config.Runtime.Domain() || p != nil && p.sentTo
+	return t.config.Direct && t.resolver.Welcomes(peer, true) && t.resolver.MayUse(domain) && !t.nodes.superseded(domain)
+}
+
+// admit counts a connection that a peer has offered against the connection and rate limits, and reports whether they
+// allow it.
+func (t *peerTable) admit(p *peerConn) bool {
 	switch {
-	case !t.config.Direct, !t.resolver.Welcomes(peer, familiar), !t.resolver.MayUse(domain), t.nodes.superseded(domain):
-		return false
-	case p != nil && p.phase != idle:
+	case p.phase != idle:
 		return true
 	case t.active >= t.numbers.Connections:
 		return false
@@ -316,12 +343,12 @@ func (t *peerTable) restarted() {
 	t.active = 0
 	for _, p := range t.byPeer {
 		if p.phase != idle {
-			p.rememberAttempt()
+			p.rememberAttempt(p.attempt)
 		}
 		p.backlog.timedOut = false
 		*p = peerConn{
 			timer: timer{id: p.id}, table: t, peer: p.peer, ended: p.ended, sentTo: p.sentTo, backlog: p.backlog,
-			awaitsNode: p.sentTo && busy[p.peer] || !p.backlog.queue.empty(),
+			trusted: p.trusted, awaitsNode: p.sentTo && busy[p.peer] || !p.backlog.queue.empty(),
 		}
 	}
 }

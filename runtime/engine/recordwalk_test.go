@@ -73,6 +73,7 @@ func (w *walk) post() {
 	m.Answer = pick[uint64](w, 0, 2000)
 	m.Sliding = pick(w, false, true)
 	m.Plain = pick(w, false, false, true)
+	m.Automatic = pick(w, false, true)
 	w.tell(w.host(), m)
 }
 

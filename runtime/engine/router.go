@@ -92,7 +92,7 @@ func (rt *router) postToSession(m *message, r *resolver.Route) {
 		rt.lookups.watchOffline(m.to.Entity(), r.Peer)
 	}
 	if r.Direct {
-		rt.peers.open(r.Peer).connectFor(r)
+		rt.peers.open(r.Peer).connectFor(m, r)
 	}
 }
 

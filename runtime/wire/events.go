@@ -10,9 +10,9 @@ func (f *fields) event(e engine.Event) {
 	case *engine.EndpointUnregistered:
 		f.line("endpoint-unregistered", "address", &e.Address)
 	case *engine.MessagePosted:
-		f.line("message-posted", "msg from to size wish deadline answer plain lane response lazy sliding",
+		f.line("message-posted", "msg from to size wish deadline answer plain lane response lazy sliding automatic",
 			&e.Msg, &e.From, &e.To, &e.Size, &e.Wish, &e.Deadline, &e.Answer, &e.Plain, &e.Lane, &e.Response, &e.Lazy,
-			&e.Sliding)
+			&e.Sliding, &e.Automatic)
 	case *engine.AnswerReceived:
 		f.line("answer-received", "msg more", &e.Msg, &e.More)
 	case *engine.FrameReceived:
@@ -51,7 +51,7 @@ func (f *fields) event(e engine.Event) {
 	case *engine.NetworkChanged:
 		f.line("network-changed", "")
 	case *engine.DeliveryTaken:
-		f.line("delivery-taken", "delivery", &e.Delivery)
+		f.line("delivery-taken", "delivery automatic", &e.Delivery, &e.Automatic)
 	case *engine.DeliveryRefused:
 		f.line("delivery-refused", "delivery reason", &e.Delivery, &e.Reason)
 	case *engine.ExplanationAsked:

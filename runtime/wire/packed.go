@@ -21,6 +21,7 @@ const (
 	recordBlocked   = 8  // stub
 	recordWritable  = 9  // stub
 	recordUserFrame = 10 // as recordFrame, then length of user, user
+	recordAutomatic = 11 // as recordTaken, but acknowledged by the host itself
 
 	recordTransmit  = 16 // stub, handle, pad, length of head, head, part count, (msg, offset, length) each
 	recordHold      = 17 // session, first number, frame, offset, count, each length: contiguous chunks
@@ -35,15 +36,16 @@ const (
 
 // The option bits of recordPosted. The comments give each option's value.
 const (
-	optionWish     = 1 << iota // "never"; no bytes follow
-	optionPlain                // true; no bytes follow
-	optionDeadline             // number
-	optionAnswer               // number
-	optionLane                 // length, text
-	optionResponse             // true; no bytes follow
-	optionLazy                 // true; no bytes follow
-	optionSliding              // true; no bytes follow
-	allOptions     = 1<<iota - 1
+	optionWish      = 1 << iota // "never"; no bytes follow
+	optionPlain                 // true; no bytes follow
+	optionDeadline              // number
+	optionAnswer                // number
+	optionLane                  // length, text
+	optionResponse              // true; no bytes follow
+	optionLazy                  // true; no bytes follow
+	optionSliding               // true; no bytes follow
+	optionAutomatic             // true; no bytes follow
+	allOptions      = 1<<iota - 1
 )
 
 // flagReset, as the first byte of a frame, tells both sides to discard all handles first.
@@ -167,11 +169,16 @@ func (p *Packer) AppendFrame(b []byte, anew bool, now engine.Instant, events ...
 		case *engine.DeliveryTaken:
 			n := 1
 			for ; n < maxRun && i+n < len(events); n++ {
-				if next, ok := events[i+n].(*engine.DeliveryTaken); !ok || next.Delivery != e.Delivery+uint64(n) {
+				next, ok := events[i+n].(*engine.DeliveryTaken)
+				if !ok || next.Delivery != e.Delivery+uint64(n) || next.Automatic != e.Automatic {
 					break
 				}
 			}
-			b = putNumbers(b, recordTaken, e.Delivery, uint64(n))
+			kind := uint64(recordTaken)
+			if e.Automatic {
+				kind = recordAutomatic
+			}
+			b = putNumbers(b, kind, e.Delivery, uint64(n))
 			i += n - 1
 		case *engine.AnswerReceived:
 			if e.More {
@@ -211,7 +218,7 @@ func (p *Packer) posted(b []byte, e *engine.MessagePosted) []byte {
 	given := uint64(0)
 	set := [...]bool{
 		e.Wish == engine.WishNever, e.Plain, e.Deadline != 0, e.Answer != 0, e.Lane != "", e.Response, e.Lazy,
-		e.Sliding,
+		e.Sliding, e.Automatic,
 	}
 	for i, is := range set {
 		if is {

@@ -301,7 +301,7 @@ func (u *Unpacker) event(kind byte) {
 			e.User = u.user(e.Stub + e.Handle)
 		}
 		u.events = append(u.events, e)
-	case recordTaken:
+	case recordTaken, recordAutomatic:
 		v := u.numbers(2)
 		first := v[0]
 		for i := range u.run(first, v[1]) {
@@ -310,6 +310,7 @@ func (u *Unpacker) event(kind byte) {
 				e = u.taken.Add(new(engine.DeliveryTaken))
 			}
 			e.Delivery = first + uint64(i)
+			e.Automatic = kind == recordAutomatic
 			u.events = append(u.events, e)
 		}
 	case recordAnswered:
@@ -377,6 +378,7 @@ func (u *Unpacker) messagePosted() {
 	e.Response = given&optionResponse != 0
 	e.Lazy = given&optionLazy != 0
 	e.Sliding = given&optionSliding != 0
+	e.Automatic = given&optionAutomatic != 0
 	if given&optionDeadline != 0 {
 		e.Deadline = u.number()
 	}

@@ -93,6 +93,7 @@ func doReplace(w *World, a Action) {
 // successor puts a new body with the same endpoints and network in this one's place.
 func (b *body) successor(life int) *body {
 	next := newBody(b.w, b.index)
+	next.contacts.entitled = b.contacts.entitled
 	next.url, next.life, next.offline, next.rate = b.url, life, b.offline, b.rate
 	next.endpoints = nil
 	for _, e := range b.endpoints {

@@ -71,6 +71,7 @@ type body struct {
 	slowUntil  uint64
 	forced     bool // stubs say blocked whatever the pipes say
 	numbers    numbers
+	contacts   contacts
 }
 
 // numbers are what the body counts.
@@ -143,8 +144,10 @@ func newBody(w *World, index int) *body {
 	p := w.plan.Bodies[index]
 	b := &body{
 		w: w, index: index, name: string(rune('a' + index)), domain: p.Domain,
-		url:    address.MustParse(w.plan.RuntimeURL(index)),
-		chance: newChance(w.plan.Seed, "body "+strconv.Itoa(index)),
+		url: address.MustParse(w.plan.RuntimeURL(index)),
+
+		contacts: newContacts(),
+		chance:   newChance(w.plan.Seed, "body "+strconv.Itoa(index)),
 	}
 	for _, e := range p.Endpoints {
 		b.endpoints = append(b.endpoints, &endpoint{address: address.MustParse(e), present: true})
@@ -277,6 +280,7 @@ func (b *body) step() {
 	}
 	b.journal = append(b.journal, step{now, events})
 	b.w.note(b, now, events, effects)
+	b.checkPrivacy(events, effects)
 	for _, e := range events {
 		switch e := e.(type) {
 		case *engine.DeliveryTaken:

@@ -127,6 +127,7 @@ func (b *body) handOver(h *handed, e *engine.Deliver, content []byte) {
 		kind = history.Refused
 	} else if e.JSON == 0 {
 		b.inHand[e.Delivery] = id.String()
+		b.contacts.senders[e.Delivery] = b.w.bodies[id.body].url
 	}
 	b.w.log(history.Record{
 		End: b.url.String(), Kind: kind, Message: id.String(), From: e.From.String(), To: e.To.String(), Path: e.Path, Session: e.Session,
@@ -148,7 +149,7 @@ func (b *body) answerDelivery(id uint64, h *handed) {
 			b.tell(&engine.DeliveryRefused{Delivery: id, Reason: h.refuse})
 			return
 		}
-		b.tell(&engine.DeliveryTaken{Delivery: id})
+		b.tell(&engine.DeliveryTaken{Delivery: id, Automatic: id%8 == 7})
 	}
 	switch b.slow {
 	case 1:

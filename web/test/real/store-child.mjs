@@ -9,7 +9,7 @@ const { url, directory, to, dieAt, releasedCore } = JSON.parse(process.argv[2]);
 
 /**
  * The core of version 0.1.0. It does not know the last keys of today's `open` line, which are therefore cut off. It
- * passes for ABI version 9, which only adds users, lazy and sliding messages, parallel connections and records. This
+ * passes for ABI version 10, which only adds users, flags of messages, parallel connections and records. This
  * test needs only the records, and makes them from its snapshots.
  */
 function loadReleasedCore() {
@@ -30,7 +30,7 @@ function loadReleasedCore() {
       record = undefined;
       return at;
     };
-    return { exports: { ...exports, open, changes, output, abi_version: () => 9 } };
+    return { exports: { ...exports, open, changes, output, abi_version: () => 10 } };
   };
   return gunzipSync(readFileSync(new URL("../../../host/internal/replay/cores/0.1.0.wasm.gz", import.meta.url)));
 }
