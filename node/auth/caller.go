@@ -49,6 +49,9 @@ func (l *Login) Delegate(url address.Address) (withdraw func()) {
 	return func() { l.auth.delegates.Delete(url) }
 }
 
+// Delegated reports whether the login is that of a runtime which was opened through Delegate.
+func (l *Login) Delegated() bool { return l.delegate }
+
 func (l *Login) openDelegate(url address.Address) (*Login, error) {
 	d := &Login{auth: l.auth, protocol: destinations.Native, remote: l.remote, runtime: url, delegate: true}
 	return l.auth.login(d, l.client(), l.grant.Load().proof)
