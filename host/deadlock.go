@@ -137,6 +137,7 @@ func (d *deadlocks) forward(l *loop, c *call, path []hop, ttl int) {
 		content.Response = true
 		content.Code = probeCode
 		p.event.Response = true
+		p.event.Automatic = true
 	})
 }
 

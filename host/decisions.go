@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/delivery"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -36,7 +37,8 @@ func (r *Runtime) explainToOwner(m *Message) {
 		err = r.options.Key.VerifyQuestion(asker, request.To, request.Signature)
 	}
 	if err != nil {
-		m.ReplyCode(403, "explain requests must be signed with this runtime's key")
+		refusal := "explain requests must be signed with this runtime's key"
+		m.ReplyDraft(403, Draft{Value: refusal, Internal: delivery.Options{Automatic: true}})
 		return
 	}
 	ctx, stop := context.WithTimeout(context.Background(), defaultAnswerTimeout)

@@ -74,7 +74,7 @@ func (d *deliveries) control(m *Message, delivery uint64) bool {
 		switch {
 		case m.generation != l.generation:
 		case taken:
-			l.tell(&engine.DeliveryTaken{Delivery: delivery})
+			l.tell(&engine.DeliveryTaken{Delivery: delivery, Automatic: true})
 		default:
 			l.tell(&engine.DeliveryRefused{Delivery: delivery, Reason: string(Refused)})
 		}
@@ -111,7 +111,7 @@ func (d *deliveries) deliver(e *engine.Deliver) {
 		} else if endpoint := d.loop.endpoints.get(e.At()); endpoint != nil && isProbe(&content) {
 			d.loop.deadlocks.received(d.loop, &endpoint.mailbox, m)
 		}
-		d.loop.tell(&engine.DeliveryTaken{Delivery: e.Delivery})
+		d.loop.tell(&engine.DeliveryTaken{Delivery: e.Delivery, Automatic: true})
 		return
 	}
 	endpoint := d.loop.endpoints.get(e.At())
@@ -120,7 +120,7 @@ func (d *deliveries) deliver(e *engine.Deliver) {
 		return
 	}
 	m.endpoint = endpoint
-	m.delivery.Delivery = e.Delivery
+	m.delivery = engine.DeliveryTaken{Delivery: e.Delivery, Automatic: endpoint.internal}
 	if len(endpoint.delivered) == 0 {
 		d.reached = append(d.reached, endpoint)
 	}
@@ -146,11 +146,14 @@ func (d *deliveries) content(e *engine.Deliver) (c message.Content, sender origi
 		p.path = Local
 		// The outbox may need its bytes again and the receiver may modify its own, so the receiver gets a copy.
 		c, err = message.ReadContent(append([]byte(nil), p.content...))
-		return c, origin{user: d.user, encrypted: true}, err
+		return c, origin{user: d.user, encrypted: e.To.Class() != address.Publish}, err
 	}
 	whole, err := d.held.take(e.Session, e.First, e.Last)
 	if err != nil {
 		return c, sender, err
+	}
+	if e.Path == string(Direct) && d.loop.transports.relaysPlaintext(whole.peer) {
+		whole.encrypted = false // a copy may have taken the relay
 	}
 	c, err = message.ReadContent(whole.bytes)
 	return c, whole.origin, err

@@ -45,7 +45,7 @@ func (r *Runtime) handOverNames(endpoints []*Endpoint) {
 	if !r.links.get(r.Domain()).open {
 		return // the node frees the names by itself
 	}
-	from, err := r.Register(r.URL()+"/hyroute.drain", nil)
+	from, err := r.registerInternal(r.URL()+"/hyroute.drain", nil)
 	if err != nil {
 		return // the runtime has closed, or drains already
 	}

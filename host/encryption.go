@@ -9,12 +9,13 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// Encryption says whether the messages that a node relays are encrypted end to end (docs/encryption.md).
+// Encryption says when the messages that a node relays may be plaintext (docs/encryption.md). With the zero value,
+// sessions are always encrypted end to end, and only plain JSON is not.
 type Encryption string
 
 // The modes of Options.Encryption.
 const (
-	EncryptionPrefer  Encryption = "prefer"  // encrypt if the peer and the node support it; the default
+	EncryptionPrefer  Encryption = "prefer"  // use plaintext with a peer that, as the node says, cannot encrypt
 	EncryptionRequire Encryption = "require" // plaintext is neither sent nor accepted
 	EncryptionOff     Encryption = "off"
 )
@@ -99,15 +100,26 @@ func newTrust(o *Options, domain string, node *url.URL) (*trust, error) {
 	return t, nil
 }
 
-// requires reports whether plaintext is forbidden with a runtime, or with the name that is derived from its key. A pin
-// requires encryption, because the node could otherwise withhold the prekey and impersonate the runtime.
-func (t *trust) requires(peer address.Address) bool {
+// requires reports whether a session with a runtime must be encrypted.
+func (t *trust) requires(peer address.Address) bool { return t.mode == "" || t.forbidsPlaintext(peer) }
+
+// forbidsPlaintext reports whether not even plain JSON is allowed with a runtime, or with the name that is derived from
+// its key. A pin forbids it, because the node could otherwise impersonate the runtime.
+func (t *trust) forbidsPlaintext(peer address.Address) bool {
 	return t.mode == EncryptionRequire || t.mode != EncryptionOff && len(t.ids) > 0 && t.ids[peer.ID()]
 }
 
 // allowsPlain reports whether plain JSON, which only the node vouches for, may go to or come from an address.
 func (t *trust) allowsPlain(remote address.Address) bool {
-	return !t.requires(remote.Entity()) && t.pin(remote.Entity()) == ""
+	return !t.forbidsPlaintext(remote.Entity()) && t.pin(remote.Entity()) == ""
+}
+
+// allowsFallback reports whether a message for a session may leave as plain JSON, because the node says that its
+// receiver has no sessions. The node says who owns a name, but it has no such say in an address that is derived from a
+// key.
+func (t *trust) allowsFallback(to address.Address) bool {
+	owned := to.Class() == address.Entity || to.Class() == address.Runtime
+	return !owned || !address.IsRuntimeID(to.ID()) || !t.requires(to.Entity())
 }
 
 // mayOwn reports whether the pins allow a runtime to own a name.

@@ -2,7 +2,6 @@ package host
 
 import (
 	"context"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +20,7 @@ type Endpoint struct {
 	delivered      []*Message // messages delivered in the current step; only the loop uses it
 	mailbox        mailbox
 	receiver       receiver
+	internal       bool                    // it is not the application's, so its senders get no direct connection
 	lateAcks       bool                    // a message is acknowledged when its listener returns, as with a store
 	unacknowledged atomic.Pointer[Message] // with a store: the last result of Receive, until it is acknowledged
 
@@ -70,15 +70,25 @@ func (e *Endpoint) at() address.Address { return *e.address.Load() }
 // "/*", the endpoint gets the messages to all addresses below it that have no endpoint of their own. listener may be
 // nil and set later. Register does not wait for the registry; see Endpoint.Ready.
 func (r *Runtime) Register(name string, listener Listener) (*Endpoint, error) {
+	return r.register(name, listener, false)
+}
+
+// registerInternal is Register for an endpoint that is not the application's.
+func (r *Runtime) registerInternal(name string, listener Listener) (*Endpoint, error) {
+	return r.register(name, listener, true)
+}
+
+func (r *Runtime) register(name string, listener Listener, internal bool) (*Endpoint, error) {
 	a, err := readAddress(name, r.Domain())
 	if err != nil {
 		return nil, err
 	}
 	e := newEndpoint(r, a)
+	e.internal = internal
 	result := make(chan error, 1)
 	queued := false
 	if !r.closing.Load() {
-		queued = r.inbox.put(registerInput{e, result, !strings.Contains(name, "://")})
+		queued = r.inbox.put(registerInput{e, result})
 	}
 	if !queued {
 		return nil, &Error{Code: Closed, To: a.String()}
@@ -101,14 +111,12 @@ func (r *Runtime) Register(name string, listener Listener) (*Endpoint, error) {
 type registerInput struct {
 	endpoint *Endpoint
 	result   chan error
-	short    bool // the application gave a name, and not a whole address
 }
 
 func (in registerInput) apply(l *loop) {
 	if err := l.endpoints.register(in.endpoint); err != nil {
 		in.result <- err
 	}
-	checkSubscription(l, in.endpoint.at(), in.short)
 	close(in.result)
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hyroute/hyroute/host/internal/cborvalue"
+	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/runtime/message"
 )
@@ -29,8 +30,7 @@ type Message struct {
 	Code uint64 // a response's status, as in HTTP
 	User string // the sender's user, as verified by this runtime's node; empty if anonymous
 
-	// Encrypted is true if no node could read the message: it was encrypted end to end on the relay, came on a direct
-	// connection, or is local.
+	// Encrypted is true if no node could read the message: it was encrypted end to end, or is local.
 	Encrypted bool
 
 	peer         string // the sender's runtime URL; empty for a local or plain message
@@ -155,7 +155,10 @@ func (m *Message) ReplyDraft(code uint64, d Draft) *Sent {
 	d.From = m.To
 	d.To = m.From
 	if !m.content.Request {
-		return m.runtime.post(d, func(_ *message.Content, p *posted) { p.repliesTo(m) })
+		return m.runtime.post(d, func(_ *message.Content, p *posted) {
+			p.event.Plain = m.plain && p.event.From.Class() != address.Publish // a publisher may well have sessions
+			p.repliesTo(m)
+		})
 	}
 	return m.runtime.post(d, func(c *message.Content, p *posted) {
 		c.Type = message.Response

@@ -45,7 +45,7 @@ type Options struct {
 	Domain string
 	// Nodes maps other domains to the WebSocket URLs of their nodes, so that their addresses can be reached.
 	Nodes map[string]string
-	// Encryption says whether the messages that a node relays are encrypted end to end. Empty: EncryptionPrefer.
+	// Encryption says when the messages that a node relays may be plaintext. Empty: only plain JSON is.
 	Encryption Encryption
 	// Pins bind names, or whole addresses, to runtimes, so that a node cannot substitute another runtime. A value is a
 	// runtime's ID, URL or fingerprint. Pinned runtimes require encryption, unless Encryption is EncryptionOff.

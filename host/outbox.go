@@ -231,7 +231,7 @@ func (o *outbox) plain(msg uint64, newID func() uint64) (message.Envelope, bool)
 		return message.Envelope{}, false
 	}
 	c, err := message.ReadContent(p.content)
-	if refusal := checkPublication(o.loop, p, &c); refusal != nil {
+	if refusal := checkPublication(p, &c); refusal != nil {
 		p.fault = refusal
 		return message.Envelope{}, false
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hyroute/hyroute/host/internal/streams"
 	"github.com/hyroute/hyroute/identity"
+	"github.com/hyroute/hyroute/internal/nodeurl"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -125,7 +126,7 @@ func Connect(ctx context.Context, nodeURL string, o Options) (*Runtime, error) {
 		return nil, err
 	}
 	if owned {
-		if _, err := r.Register(r.URL()+"/"+explainEndpoint, r.explainToOwner); err != nil {
+		if _, err := r.registerInternal(r.URL()+"/"+explainEndpoint, r.explainToOwner); err != nil {
 			r.Close()
 			return nil, err
 		}
@@ -196,7 +197,7 @@ func (r *Runtime) begin(socket *stubs.Socket, storage *persistence, previous *pr
 	}
 	// Register the runtime's own endpoint before any input is processed. Otherwise, messages in flight to a restarting
 	// program would be refused until the endpoint exists.
-	registerInput{r.own, make(chan error, 1), true}.apply(r.loop)
+	registerInput{r.own, make(chan error, 1)}.apply(r.loop)
 	var stop context.CancelFunc
 	r.alive, stop = context.WithCancel(context.Background())
 	go func() {
@@ -304,7 +305,10 @@ func (r *Runtime) nodeURL(domain string) string {
 	if u := r.options.Nodes[domain]; u != "" {
 		return u
 	}
-	return r.node.Scheme + "://" + domain + "/ws"
+	if u, err := nodeurl.Read(domain); err == nil && r.node.Scheme == "ws" {
+		return u.String() // a public name gets TLS, also from a client of a local node
+	}
+	return "wss://" + domain + "/ws"
 }
 
 // sendSignal sends a WebRTC signalling message through the node of the peer's domain if the runtime has a transport to

@@ -319,7 +319,7 @@ func (r *Runtime) post(d Draft, kind func(*message.Content, *posted)) *Sent {
 func (r *Runtime) write(d Draft, p *posted, kind func(*message.Content, *posted)) error {
 	e := &p.event
 	o := &d.Internal
-	e.Lazy, e.Sliding, e.From, e.To = o.Lazy, o.Sliding, o.From, o.To
+	e.Lazy, e.Sliding, e.Automatic, e.From, e.To = o.Lazy, o.Sliding, o.Automatic, o.From, o.To
 	p.left = o.Left
 	if o.Done != nil {
 		p.watcher = &postWatcher{settled: o.Done}

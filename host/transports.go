@@ -327,9 +327,23 @@ func (t *transports) probeNodes() {
 
 func (t *transports) allowsPlain(remote address.Address) bool { return t.trust.allowsPlain(remote) }
 
+func (t *transports) maySendPlain(e *engine.MessagePosted) bool {
+	return t.allowsPlain(e.To) && (e.Plain || t.trust.allowsFallback(e.To))
+}
+
+// relaysPlaintext reports whether the frames that a peer sends by the relay are known to be plaintext.
+func (t *transports) relaysPlaintext(peer string) bool {
+	if t.trust.mode != EncryptionPrefer {
+		return t.trust.mode == EncryptionOff
+	}
+	url, _ := address.Parse(peer)
+	node := t.loop.runtime.nodes.get(url.Domain(), "")
+	return node != nil && node.IsPlain(url)
+}
+
 // forward sends a posted message as plain JSON.
 func (t *transports) forward(e *engine.Forward) {
-	if p := t.loop.outbox.posted.get(e.Msg); p != nil && !t.allowsPlain(p.event.To) {
+	if p := t.loop.outbox.posted.get(e.Msg); p != nil && !t.maySendPlain(&p.event) {
 		p.fault = &Error{Code: NotEncrypted, To: p.event.To.String()}
 		return
 	}

@@ -121,6 +121,7 @@ func (c *client) url() string {
 func (c *client) setSession(s *session, login *auth.Login) {
 	c.login.Store(login)
 	c.session.Store(s)
+	s.route.inNode.Store(login.Internal() || login.Delegated())
 	if login.Internal() {
 		c.internal.Store(true)
 		c.out.makeEssential(&c.node.config.Limits)

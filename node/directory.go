@@ -207,6 +207,7 @@ func (d *directory) displace(r *route, by *attachment) *session {
 func (d *directory) adopt(r *route, a *attachment) {
 	n, old := d.node, r.remote.Load()
 	d.clock = max(d.clock, a.Stamp)
+	r.inNode.Store(a.Internal || a.Login.Delegate)
 	if a.Connected && !a.Internal && a.Stamp != r.lastOpen {
 		r.upgradedAt = a.upgradedAt()
 	}

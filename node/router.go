@@ -135,6 +135,9 @@ func (r *router) routeMessage(
 	e *message.Envelope, to address.Address, size int, wakeDeadline time.Time,
 ) *refusal.Error {
 	c := r.client
+	if to.IsRegistration() {
+		return refusal.New(403, "to: only the registry may send to "+to.String())
+	}
 	if err := c.login.Load().Allow(size); err != nil {
 		return refusal.OverLimit(429, err)
 	}

@@ -38,7 +38,7 @@ func (s *senderHandles) size(o *outgoing) int {
 	if !known {
 		size += maxFraming + len(from.url.String())
 	}
-	if source.user != o.user {
+	if source.user != o.user || !known && from.inNode.Load() {
 		size += recordHead + len(peerUser(frame.MaxServerHandle, from, o.user))
 	}
 	return size
@@ -67,7 +67,7 @@ func (s *senderHandles) introduce(records []byte, from *route, user string) (_ [
 		source.handle = s.define(from)
 		records = appendRecord(records, websocket.MessageBinary, frame.AppendName(nil, source.handle, from.url.String()))
 	}
-	if source.user != user {
+	if source.user != user || !known && from.inNode.Load() {
 		source.user = user
 		s.known[from] = source
 		records = appendRecord(records, websocket.MessageText, peerUser(source.handle, from, user))
@@ -124,11 +124,14 @@ func varintSize(v uint64) int {
 	return len(frame.AppendVarint(b[:0], v))
 }
 
-// peerUser returns the update that tells a client which user is behind one of its incoming handles.
+// peerUser returns the update that tells a client who is behind one of its incoming handles.
 func peerUser(handle uint64, peer *route, user string) []byte {
 	body := strconv.AppendUint([]byte(`{"handle":`), handle, 10)
 	body = message.AppendString(append(body, `,"peer":`...), peer.url.String())
 	body = message.AppendString(append(body, `,"user":`...), user)
+	if peer.inNode.Load() {
+		body = append(body, `,"inNode":true`...)
+	}
 	e := message.Envelope{Type: message.Update, From: sessionURL, To: clientURL, Body: append(body, '}')}
 	return e.Append(nil)
 }

@@ -56,6 +56,12 @@ func (e *encryption) rotateUntil(done <-chan struct{}) {
 	}
 }
 
+// IsPlain reports whether a peer is known not to encrypt.
+func (n *Node) IsPlain(peer address.Address) (plain bool) {
+	n.encryption.do(func(e *relaycrypt.Endpoint) { plain = e.IsPlain(peer) })
+	return plain
+}
+
 // LearnPrekey records a peer's signed prekey, which saves a lookup at the node. An invalid prekey is ignored.
 func (n *Node) LearnPrekey(peer address.Address, prekey string) {
 	n.encryption.do(func(e *relaycrypt.Endpoint) { e.Learn(peer, prekey) })

@@ -41,7 +41,7 @@ func (l *link) binary(b []byte) {
 			l.complain("stubs: NAME of " + strconv.QuoteToASCII(e.Runtime) + ", which is not a runtime URL")
 			return
 		}
-		delete(l.users, e.Handle)
+		delete(l.sources, e.Handle)
 		l.senders[e.Handle] = runtime
 		l.node.emit(Named{Handle: e.Handle, Runtime: runtime})
 	case frame.KindForward:
@@ -54,8 +54,10 @@ func (l *link) binary(b []byte) {
 		f, encrypted := l.node.encryption.Receive(l.senders[e.Handle], e.Frame)
 		l.node.encryption.Unlock()
 		if f != nil {
+			from := l.sources[e.Handle]
 			l.node.emit(Frame{
-				Handle: e.Handle, Head: f[:size:size], Payload: f[size:], User: l.users[e.Handle], Encrypted: encrypted,
+				Handle: e.Handle, Head: f[:size:size], Payload: f[size:], User: from.user,
+				Encrypted: encrypted && !from.inNode,
 			})
 		}
 	case frame.KindNotice:
@@ -134,18 +136,24 @@ func (l *link) maxHandle() uint64 {
 	return frame.MaxGrantedHandle
 }
 
+// source is what the node has said about the runtime behind an incoming handle.
+type source struct {
+	user   string
+	inNode bool // it runs inside a node, as the sender of an HTTP call does
+}
+
 // peerUpdated handles what the node reports about a peer's login.
 func (l *link) peerUpdated(body []byte) {
 	var update struct {
-		Handle     uint64
-		Peer, User string
-		Revoked    bool
+		Handle          uint64
+		Peer, User      string
+		InNode, Revoked bool
 	}
 	if json.Unmarshal(body, &update) != nil {
 		return
 	}
 	if update.Handle > 0 && update.Handle <= l.maxHandle() {
-		l.users[update.Handle] = update.User
+		l.sources[update.Handle] = source{update.User, update.InNode}
 	}
 	if peer, err := address.Parse(update.Peer); err == nil && update.Revoked {
 		l.node.emit(Revoked{Peer: peer})

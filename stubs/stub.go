@@ -80,7 +80,7 @@ type Frame struct {
 	Payload []byte
 	User    string // the sender's verified user; empty if anonymous
 
-	Encrypted bool // the frame was relayed by a node with end-to-end encryption
+	Encrypted bool // the frame was relayed with end-to-end encryption, and its sender is not in a node
 }
 
 // FeedPacket is a packet of a room's feed that the node wrote straight to the socket (docs/internals/room-protocol.md).

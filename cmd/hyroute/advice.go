@@ -24,7 +24,7 @@ var advice = map[host.Code]string{
 	host.BadAddress:         "An address looks like hyperty://localhost/name.",
 	host.UnsupportedAddress: "The address belongs to a node or another program, or names a queue or topic (docs/destinations.md).",
 	host.NoAnswer:           "The receiver has the message but did not reply.",
-	host.NotEncrypted:       "Neither program may have --encryption off.",
+	host.NotEncrypted:       "If one program has --encryption off, the other needs --encryption prefer.",
 	host.PinMismatch:        "Compare --pin with the fingerprint that the receiver's `hyroute listen --json` prints.",
 	host.Unauthorized:       "Log in with --token, --token-file or HYROUTE_TOKEN. `hyroute token` creates a token.",
 }

@@ -51,7 +51,8 @@ func (conn *connection) flags(c *cobra.Command, name string) {
 	f.StringVar(&conn.key, "key", "", "key `file`, created if missing; the same key gives the same address (default: a new key)")
 	f.StringVar(&conn.store, "store", "", "`directory` for the key, pending messages and session state; the next run resumes from it, even after a crash")
 	f.BoolVar(&conn.syncStore, "sync", false, "with --store: sync every write to disk, to survive a power failure")
-	f.StringVar(&conn.encryption, "encryption", "prefer", "end-to-end encryption `mode`: prefer, require or off")
+	f.StringVar(&conn.encryption, "encryption", "",
+		"end-to-end encryption `mode`: prefer, require or off (default: all but plain JSON is encrypted)")
 	f.StringToStringVar(&conn.pins, "pin", nil, "bind a name to a runtime, as `name=fingerprint`; repeatable")
 	f.Lookup("pin").DefValue = ""
 	f.BoolVar(&conn.relayOnly, "relay-only", false, "make no direct connections")

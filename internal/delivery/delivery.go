@@ -10,6 +10,8 @@ type Options struct {
 	// Sliding makes the deadline, and the wait for an answer, count from the last progress of what the message waits
 	// behind. The sender must limit the bytes of such messages, because a receiver that trickles keeps them alive.
 	Sliding bool
+	// Automatic says that the application has no part in the message, which so reveals no IP address to its receiver.
+	Automatic bool
 	// More says that another message follows at once, so both can share a step of the core.
 	More bool
 	// From and To, unless both are zero, are the draft's addresses, already parsed.

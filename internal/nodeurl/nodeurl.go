@@ -27,7 +27,7 @@ func ReadList(list string) ([]*url.URL, error) {
 }
 
 // Read turns the usual spellings of a node's address into a WebSocket URL. Without a scheme, it chooses TLS for a
-// domain without a port, and for the ports 443 and 8443.
+// domain, and for the ports 443 and 8443.
 func Read(given string) (*url.URL, error) {
 	text := strings.TrimSpace(given)
 	bare := !strings.Contains(text, "://")
@@ -52,7 +52,7 @@ func Read(given string) (*url.URL, error) {
 		u.Host = "localhost" + u.Host
 	}
 	isDomain := strings.Contains(u.Hostname(), ".") && !AnyDomain(strings.ToLower(u.Hostname()))
-	if port := u.Port(); bare && (port == "" && isDomain || port == "443" || port == "8443") {
+	if port := u.Port(); bare && (isDomain || port == "443" || port == "8443") {
 		u.Scheme = "wss"
 	}
 	if path := strings.TrimRight(u.Path, "/"); path == "" {

@@ -98,6 +98,12 @@ func (e *Endpoint) strict(url address.Address) bool {
 	return e.config.Strict != nil && e.config.Strict(url)
 }
 
+// IsPlain reports whether a peer is known not to encrypt.
+func (e *Endpoint) IsPlain(url address.Address) bool {
+	p := e.peers.byURL[url]
+	return p != nil && p.status == plain
+}
+
 // Name records the address that the core has assigned to a handle. The zero address means that the core has forgotten
 // the handle's peer, whose keys are then deleted. If that peer returns, both sides make new ones.
 func (e *Endpoint) Name(handle uint64, url address.Address) {
@@ -313,6 +319,9 @@ func (e *Endpoint) Answered(url address.Address, code uint64, text string) {
 	case 200:
 		e.learn(p, text)
 		reason = frame.NoticeNotEncrypted
+		if !hasKey(url) {
+			reason = frame.NoticeNoSessions
+		}
 	case 403:
 		reason = frame.NoticeForbidden
 	case 404:
@@ -325,6 +334,10 @@ func (e *Endpoint) Answered(url address.Address, code uint64, text string) {
 		e.notify(url, reason, f)
 	}
 }
+
+// hasKey reports whether a runtime's ID is derived from a key. Any other runtime cannot encrypt, so all that it can get
+// from a strict peer is plain JSON.
+func hasKey(url address.Address) bool { return address.IsRuntimeID(url.ID()) }
 
 // Offered handles an offer that a peer sent with Output.Offer.
 func (e *Endpoint) Offered(url address.Address, text string, required bool) {
@@ -347,7 +360,7 @@ func (e *Endpoint) Noticed(handle uint64, reason byte, quote []byte) (pass bool)
 	url := e.handles.url(handle)
 	p := e.peers.byURL[url]
 	switch {
-	case (reason == frame.NoticeNoSessions || reason == frame.NoticeNotEncrypted) && e.strict(url):
+	case (reason == frame.NoticeNoSessions && hasKey(url) || reason == frame.NoticeNotEncrypted) && e.strict(url):
 		if p != nil {
 			p.status = unknown
 			p.prekey = prekey{}

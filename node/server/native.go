@@ -62,6 +62,7 @@ func connectNative(
 	hooks.Presence = n.service.Present
 	hooks.Outdated = s.node.RefuseOutdated
 	options.Internal.Node = &hooks
+	options.Encryption = host.EncryptionPrefer // the node reads these messages anyway
 	r, err := host.Connect(ctx, "ws://"+pipeHost+"/ws", options)
 	if err != nil {
 		return nil, fmt.Errorf("start the queue service: %w", err)

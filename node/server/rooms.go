@@ -72,7 +72,7 @@ func (n *nodeRooms) start(ctx context.Context, s *Server) error {
 	hooks.Presence = s.services.topics.service.Present
 	hooks.Outdated = s.node.RefuseOutdated
 	r, err := host.Connect(ctx, "ws://"+pipeHost+"/ws", host.Options{
-		Domain: s.config.Domain, Key: n.key, Dial: s.pipe.dial, NoDirect: true,
+		Domain: s.config.Domain, Key: n.key, Dial: s.pipe.dial, NoDirect: true, Encryption: host.EncryptionPrefer,
 		Internal: hostopts.Connect{Node: &hooks},
 	})
 	if err != nil {

@@ -26,7 +26,7 @@ import type { Opening } from "./transport/opening.ts";
 import { checkConnectionsPerPeer, maxConnectionsPerPeer } from "./transport/parallel/limits.ts";
 import { prepare as prepareWebRtc } from "./transport/peer.ts";
 import { Privacy } from "./transport/privacy.ts";
-import { isLoopback, nodeUrls } from "./transport/url.ts";
+import { foreignNodeUrl, isLoopback, nodeUrls } from "./transport/url.ts";
 
 const defaultReadyTimeout = 10_000;
 // A module that has not arrived after so many ms leaves time to initialize WebRTC.
@@ -199,7 +199,7 @@ class Startup {
       RTCPeerConnection:
         direct === false ? undefined : (this.#options.RTCPeerConnection ?? globalThis.RTCPeerConnection),
       nodeUrl: (domain) =>
-        domain === home.domain ? this.#urls : (this.#nodes.get(domain) ?? `${this.#url.protocol}//${domain}/ws`),
+        domain === home.domain ? this.#urls : (this.#nodes.get(domain) ?? foreignNodeUrl(domain, this.#url)),
     });
     return this.#client;
   }

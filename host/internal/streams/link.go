@@ -81,6 +81,7 @@ func (l *link) send(packet Packet, left func(), settled func(error)) {
 	m := layer.Outgoing{
 		From: l.local, To: l.remote, Body: packet.Header(), Tail: packet.Body, Control: Code,
 		Lane: "hyroute.stream-control", Deadline: l.offer.timeout(), RelayOnly: l.offer.RelayOnly,
+		Automatic: packet.FromReceiver && packet.Kind != KindCredit, // credit shows that the application has accepted
 	}
 	if left != nil {
 		m.Left = func(bool) { left() }

@@ -110,7 +110,7 @@ export class CycleDetector {
     };
     const probe: Probe = { probe: 1, request: id ?? 0, ttl, path: [...path, hop] };
     const options = { deadline: probeDeadline, lane: call.lane, wish: call.wish };
-    this.#sender.send(from, to, probe, options, { id: probeId, code: 100 }).catch(() => undefined);
+    this.#sender.send(from, to, probe, options, { id: probeId, code: 100, automatic: true }).catch(() => undefined);
   }
 
   #token(posted: Pending): string {

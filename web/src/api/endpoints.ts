@@ -5,7 +5,6 @@ import { concurrencyOf, type ListenOptions } from "../base/options.ts";
 import { report } from "../base/report.ts";
 import type { Sequencer } from "../base/sequencer.ts";
 import type { Home } from "../core/home.ts";
-import type { AddressAdvice } from "./address-advice.ts";
 import { Inbox, type InboxHooks, type Listener } from "./inbox.ts";
 import type { Readiness } from "./readiness.ts";
 
@@ -16,7 +15,6 @@ const refusals: Readonly<Record<string, string>> = {
 };
 
 export interface EndpointTableOptions extends Omit<InboxHooks, "failed"> {
-  advice: AddressAdvice;
   home: Home;
   readiness: Readiness;
   /** Sends that have not reached the core yet. */
@@ -65,7 +63,6 @@ export class EndpointTable {
     if (listener) inbox.listen(listener);
     this.#inboxes.set(address, inbox);
     if (!home.undecided(address)) push({ verb: "endpoint-registered", address });
-    this.#options.advice.checkSubscription(address, isName);
     return inbox;
   }
 

@@ -149,6 +149,7 @@ export class Sender {
       left: reply?.left,
       lazy: reply?.lazy,
       sliding: reply?.sliding,
+      automatic: reply?.automatic,
       run: currentRun(),
       lastRun,
       sent: 0,

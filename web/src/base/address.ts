@@ -93,10 +93,18 @@ export function nameOf(address: string): string {
   return address.split("/", 4).join("/");
 }
 
+const ofNode = /^(?:domain|domain-idp|global):|^[^/]+\/\/(?:msg-node|registry)\./;
+
 /** Whether a canonical address has the class Publish of runtime/address. */
 export function isPublishAddress(address: string): boolean {
-  if (/^(?:domain|domain-idp|global):|^[^/]+\/\/(?:msg-node|registry)\./.test(address)) return false;
+  if (ofNode.test(address)) return false;
   const path = address.slice(nameOf(address).length);
+  if (address.startsWith("hyperty:")) return path === "/registration";
   if (address.startsWith("runtime:")) return /^\/registry\/changes$|\/status$/.test(path);
   return /^\/(?:status|changes|registration|children(?:\/.*)?)$/.test(path);
+}
+
+/** Whether an address belongs to the one runtime whose key it is derived from. */
+export function isKeyAddress(address: string): boolean {
+  return /\/[a-z2-7]{32}$/.test(nameOf(address)) && !ofNode.test(address) && !isPublishAddress(address);
 }

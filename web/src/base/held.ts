@@ -4,6 +4,8 @@ import type { Bytes } from "./bytes.ts";
 export interface Source {
   readonly peer?: string | undefined;
   readonly user?: string | undefined;
+  /** The peer runs inside a node, as the sender of an HTTP call does. */
+  readonly inNode?: boolean | undefined;
 }
 
 /** The payload of a frame. Its source stays until the message is complete. `plaintext`: a node could read it. */
@@ -47,7 +49,7 @@ export class Held {
   encrypted(session: number, first: number, last: number): boolean {
     for (const run of this.#sessions.get(session) ?? []) {
       if (run.first > last) break;
-      if (run.last >= first && run.payload.plaintext) return false;
+      if (run.last >= first && (run.payload.plaintext || run.payload.source?.inNode)) return false;
     }
     return true;
   }

@@ -28,6 +28,7 @@ export type Event =
       response?: boolean | undefined;
       lazy?: boolean | undefined;
       sliding?: boolean | undefined;
+      automatic?: boolean | undefined;
     }
   | { verb: "answer-received"; msg: number; more?: boolean }
   | { verb: "frame-received"; stub: number; handle: number; frame: number; head: Uint8Array; size: number; user?: string | undefined }
@@ -44,7 +45,7 @@ export type Event =
   | { verb: "registration-notified"; address: string; status: string }
   | { verb: "signal-received"; peer: string; kind: string; attempt: number }
   | { verb: "peer-listed"; peer: string; addresses: string[] }
-  | { verb: "delivery-taken"; delivery: number; count?: number } // of so many, in order: not in a line
+  | { verb: "delivery-taken"; delivery: number; automatic?: boolean | undefined; count?: number } // of so many, in order: not in a line
   | { verb: "delivery-refused"; delivery: number; reason: string }
   | { verb: "explanation-asked"; job: number; from: string; to: string; wish?: "never" | undefined }
   | { verb: "restored"; wall: number; seed: string; domains: string[]; direct: boolean; quiet: boolean; resident?: boolean }

@@ -1,3 +1,4 @@
+import { isPublishAddress } from "./address.ts";
 import type { Content, MessageType } from "./content.ts";
 import { fingerprint, readId } from "./fingerprint.ts";
 import { toRaw } from "./frameworks.ts";
@@ -33,6 +34,8 @@ export interface Reply {
   readonly lazy?: boolean | undefined;
   /** The deadline and the timeout count from the last progress of what the message waits behind. */
   readonly sliding?: boolean | undefined;
+  /** The application has no part in the message, which so reveals no IP address to its receiver. */
+  readonly automatic?: boolean | undefined;
 }
 
 export type SendReply = (from: string, to: string, value: unknown, reply: Reply) => Promise<Sent>;
@@ -76,7 +79,7 @@ export class Message<T = any, Response = any, Progress = any> {
   /** The sender's user, as verified by this runtime's node; undefined for an anonymous sender. */
   readonly user: string | undefined;
 
-  /** True if no node could read it: it was encrypted end to end, came by a direct connection, or is local. */
+  /** True if no node could read it: it was encrypted end to end, or is local. */
   readonly encrypted: boolean;
 
   readonly #id: number | undefined;
@@ -126,8 +129,10 @@ export class Message<T = any, Response = any, Progress = any> {
   ): Promise<Sent> {
     const message = toRaw(this);
     const { to, from, wantsReply } = message;
-    if (!wantsReply) return message.#send(to, from, value, { message });
+    const { plain } = message.#envelope;
+    // A publisher may well have sessions.
+    if (!wantsReply) return message.#send(to, from, value, { message, plain: plain && !isPublishAddress(to) });
     message.#answered ||= code >= 200;
-    return message.#send(to, from, value, { message, id: message.#id, code, plain: message.#envelope.plain });
+    return message.#send(to, from, value, { message, id: message.#id, code, plain });
   }
 }

@@ -1,4 +1,4 @@
-import { readAddress } from "../base/address.ts";
+import { isPublishAddress, readAddress } from "../base/address.ts";
 import type { Bytes } from "../base/bytes.ts";
 import { HyrouteError, rejection } from "../base/errors.ts";
 import { Held, type Source } from "../base/held.ts";
@@ -123,7 +123,9 @@ export class Bridge implements Performer {
   ): void {
     const source: Source | undefined = session ? this.#held.source(session, last) : this.#options.first.stub.login;
     const runtime = session ? source?.peer : this.#options.runtime;
-    const encrypted = !session || this.#held.encrypted(session, first, last);
+    // A copy of what came directly may have taken the relay, and a local publication also goes to the node.
+    const copied = session ? path === "direct" && this.#relaysPlaintext(runtime!) : isPublishAddress(to);
+    const encrypted = !copied && (!session || this.#held.encrypted(session, first, last));
     const parts = session ? this.#held.take(session, first, last) : this.#outbox.local(first);
     this.#dispatcher.receiveEncoded({ delivery, from, to, at, path, source, runtime, plain: false, encrypted }, parts);
   }
@@ -229,11 +231,18 @@ export class Bridge implements Performer {
     else this.deliver(delivery, session, session ? effect.first : effect.msg, effect.last, path, from, to, at);
   }
 
+  #relaysPlaintext(peer: string): boolean {
+    const { privacy } = this.#options;
+    return privacy.mode === "off" || (!privacy.isStrict(peer) && !!this.carriers.homeRelay?.isPlain?.(peer));
+  }
+
   readonly #allowsPlainJson = (address: string): boolean =>
     this.#options.privacy.allowsPlainJson(address, this.#options.runtime);
 
   readonly #checkJson = (posted: Posted): HyrouteError | undefined => {
-    if (!this.#allowsPlainJson(posted.to)) return rejection("not-encrypted", posted.to, false);
+    const { to, call } = posted;
+    const allowed = this.#allowsPlainJson(to) && (call?.plain || this.#options.privacy.allowsFallback(to));
+    if (!allowed) return rejection("not-encrypted", to, false);
     return this.#options.advice.checkPublication(posted);
   };
 

@@ -22,6 +22,7 @@ export interface Call extends Head {
   /** Nobody waits for its acknowledgement. */
   readonly lazy: boolean | undefined;
   readonly sliding: Reply["sliding"];
+  readonly automatic: Reply["automatic"];
   readonly left: Reply["left"];
   /** The run that certainly made the call. */
   readonly run: Run | undefined;

@@ -48,7 +48,8 @@ export class Dispatcher {
       return sent;
     };
     const reply = content.id === undefined ? this.#reply : respond;
-    const handover: Handover = { message: new Message(arrival, content, reply), delivery, id: content.id, at };
+    const message = new Message(arrival, content, reply);
+    const handover: Handover = { message, delivery, id: content.id, at, automatic: false };
     this.#queue.push(handover);
   }
 
@@ -61,11 +62,12 @@ export class Dispatcher {
   }
 
   /** Acknowledges or refuses a delivery. Only the first answer counts. */
-  answer(held: Pick<Delivery, "delivery">, reason?: string): void {
-    const { delivery } = held;
+  answer(held: Pick<Delivery, "delivery" | "automatic">, reason?: string): void {
+    const { delivery, automatic } = held;
     held.delivery = 0;
-    if (delivery)
-      this.#loop.push(reason ? { verb: "delivery-refused", delivery, reason } : { verb: "delivery-taken", delivery });
+    if (!delivery) return;
+    if (reason) this.#loop.push({ verb: "delivery-refused", delivery, reason });
+    else this.#loop.push({ verb: "delivery-taken", delivery, automatic });
   }
 
   defer(action: () => void): void {

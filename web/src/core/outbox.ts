@@ -289,7 +289,7 @@ export class Outbox {
       verb: "message-posted", msg: posted.msg!, from, to, size: posted.size, wish: call.wish,
       deadline: this.running ? handOverDeadline(call) : call.deadline,
       answer: call.timeout, plain: call.plain, lane: call.lane, response: call.code !== undefined, lazy: call.lazy,
-      sliding: call.sliding,
+      sliding: call.sliding, automatic: call.automatic,
     };
     if (!this.running) this.#early.set(posted, event);
     this.#loop.push(event);

@@ -99,14 +99,14 @@ export class Batch {
   /** That a delivery was taken. Those that follow each other are one record. */
   taken(event: Extract<Event, { verb: "delivery-taken" }>): void {
     const last = this.events.at(-1);
-    if (last?.verb === "delivery-taken" && last.delivery + last.count! === event.delivery) {
+    if (last?.verb === "delivery-taken" && last.delivery + last.count! === event.delivery && last.automatic === event.automatic) {
       event = last;
       this.events.pop();
       this.ends.pop();
       this.length = this.ends.at(-1) ?? lead;
     }
     event.count = (event.count ?? 0) + 1;
-    this.put(0, 5).number(event.delivery).number(event.count);
+    this.put(0, event.automatic ? 11 : 5).number(event.delivery).number(event.count);
     this.end(event);
   }
 
@@ -228,11 +228,11 @@ export class Packer {
   #pack(batch: Batch, event: Event): boolean {
     switch (event.verb) {
       case "message-posted": {
-        const { msg, size, wish, deadline, answer, plain, lane, response, lazy, sliding } = event;
+        const { msg, size, wish, deadline, answer, plain, lane, response, lazy, sliding, automatic } = event;
         const from = this.#handle(batch, event.from);
         const to = this.#handle(batch, event.to);
         const name = lane ? utf8(lane) : undefined;
-        const given = (wish ? 1 : 0) | (plain ? 2 : 0) | (deadline ? 4 : 0) | (answer ? 8 : 0) | (name ? 16 : 0) | (response ? 32 : 0) | (lazy ? 64 : 0) | (sliding ? 128 : 0);
+        const given = (wish ? 1 : 0) | (plain ? 2 : 0) | (deadline ? 4 : 0) | (answer ? 8 : 0) | (name ? 16 : 0) | (response ? 32 : 0) | (lazy ? 64 : 0) | (sliding ? 128 : 0) | (automatic ? 256 : 0);
         batch.put(name?.length ?? 0, 3).number(msg).number(from).number(to).number(size).number(given);
         if (deadline) batch.number(deadline);
         if (answer) batch.number(answer);

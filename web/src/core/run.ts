@@ -6,6 +6,8 @@ export interface Delivery {
   readonly message: Message;
   /** The core's number for it; 0 once the core needs no answer. */
   delivery: number;
+  /** It goes to the library, and not to a listener of the application. */
+  automatic?: boolean;
   /** The request ID, for requests and responses. */
   readonly id?: number | undefined;
   /** Called at the final response to a request. */

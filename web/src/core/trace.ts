@@ -27,8 +27,8 @@ export function lines(write: (line: string) => void): Trace {
 function eventLines(batch: Batch): string[] {
   return batch.events.flatMap((event) => {
     if (event?.verb !== "delivery-taken") return event ? [encodeEvent(event)] : [];
-    const { verb, delivery, count } = event;
-    return Array.from({ length: count! }, (_, i) => encodeEvent({ verb, delivery: delivery + i }));
+    const { verb, delivery, automatic, count } = event;
+    return Array.from({ length: count! }, (_, i) => encodeEvent({ verb, delivery: delivery + i, automatic }));
   });
 }
 

@@ -1,22 +1,22 @@
-import { domainOf, lastSegment, readAddress } from "../base/address.ts";
+import { domainOf, isKeyAddress, lastSegment, nameOf, readAddress } from "../base/address.ts";
 import { readId } from "../base/fingerprint.ts";
 import { isObject } from "../base/json.ts";
 import { badOption } from "../base/options.ts";
 
-/** Whether relayed messages are encrypted end to end (docs/encryption.md). */
+/** When plaintext is allowed (docs/encryption.md). By default that is only with plain JSON clients. */
 export type Encryption = "prefer" | "require" | "off";
 
 /** What the options `encryption` and `pins` allow. */
 export class Privacy {
-  readonly mode: Encryption;
+  readonly mode: Encryption | undefined;
   // By name or address. A name is in the runtime's own domain, which may be known only later.
   readonly #pins = new Map<string, string>();
   readonly #pinnedIds: Set<string>;
   readonly #host: string;
 
   /** `host` is that of the node's URL. Throws `bad-option`. */
-  constructor(host: string, mode: Encryption = "prefer", pins: Readonly<Record<string, string>> = {}) {
-    if (!["prefer", "require", "off"].includes(mode))
+  constructor(host: string, mode?: Encryption, pins: Readonly<Record<string, string>> = {}) {
+    if (![undefined, "prefer", "require", "off"].includes(mode))
       throw badOption("encryption", '"prefer", "require" or "off"', mode);
     // The entries of a Map are no properties, so it would pin nothing.
     if (!isObject(pins) || Symbol.iterator in pins) throw badOption("pins", "an object of fingerprints by name", pins);
@@ -40,7 +40,7 @@ export class Privacy {
 
   /** Whether frames to and from a runtime must be encrypted. */
   isStrict(peer: string): boolean {
-    return this.mode === "require" || (this.#pinnedIds.size > 0 && this.#pinnedIds.has(lastSegment(peer)));
+    return !this.mode || this.mode === "require" || (this.#pinnedIds.size > 0 && this.#pinnedIds.has(lastSegment(peer)));
   }
 
   /** Whether a runtime may own an address. `self` is this runtime's URL. */
@@ -56,6 +56,14 @@ export class Privacy {
   allowsPlainJson(address: string, self: string): boolean {
     if (this.mode === "require") return false;
     return !this.isPinned(address, self) && !this.#pinnedIds.has(address.split("/")[3]!);
+  }
+
+  /**
+   * Whether a message for a session may leave as plain JSON, because the node says that its receiver has no sessions.
+   * The node says who owns a name, but it has no such say in an address that is derived from a key.
+   */
+  allowsFallback(address: string): boolean {
+    return !(isKeyAddress(address) && this.isStrict(nameOf(address)));
   }
 
   #pinsOf(address: string, self: string): string[] {

@@ -57,6 +57,8 @@ export class Relay {
   prekey?(): Promise<string>;
   /** The node names a runtime's signed prekey. */
   learn?(peer: string, prekey: unknown): void;
+  /** Whether a peer is known not to encrypt. */
+  isPlain?(peer: string): boolean;
   /** The page is being unloaded or frozen, so that only what is sent synchronously leaves. */
   hide?(): void;
   /** Resolves when the keys that are being made are there, and the frames that waited for them are queued. */
@@ -117,9 +119,9 @@ export class Relay {
     if (body?.required) this.notify(from.slice(0, -"/keys".length), reasons.notEncrypted);
   }
 
-  /** The node names the user behind an incoming handle. */
-  identify(handle: number, peer: string, user: string | undefined): void {
-    if (this.#sources.get(handle)?.peer === peer) this.#sources.set(handle, { peer, user });
+  /** The node says who is behind an incoming handle. */
+  identify(handle: number, source: Source): void {
+    if (this.#sources.get(handle)?.peer === source.peer) this.#sources.set(handle, source);
   }
 
   protected accept(envelope: Envelope | undefined): void {

@@ -38,14 +38,18 @@ export function nodeUrls(given: string | URL | readonly (string | URL)[]): URL[]
   return list.map((url) => nodeUrl(url));
 }
 
+/** The node of a domain that no option names. It has TLS if the own node has, or if the domain is a public name. */
+export function foreignNodeUrl(domain: string, own: URL): string {
+  const secure = own.protocol === "wss:" || (/\.[a-z]/.test(domain) && !/\.localhost(?::|$)/.test(domain));
+  return `${secure ? "wss" : "ws"}://${domain}/ws`;
+}
+
 function withScheme(text: string, page: string | undefined): URL {
   const rest = text.replace(/^:/, "localhost:");
   const url = new URL(`ws://${rest}`);
-  const port = /^[^/?#]*:(\d+)(?:[/?#]|$)/.exec(rest)?.[1];
-  const remote = !isLoopback(url);
-  const secure = port ? /^8?443$/.test(port) : /\.[a-z]/.test(url.hostname);
-  const named = !/^[\d.]+$|^[^.]*$/.test(url.hostname);
-  return remote && (page?.startsWith("https:") || (named && secure)) ? new URL(`wss://${rest}`) : url;
+  const dottedName = !/^[\d.]+$|^[^.]*$/.test(url.hostname);
+  const secure = dottedName || /^8?443$/.test(url.port) || page?.startsWith("https:");
+  return secure && !isLoopback(url) ? new URL(`wss://${rest}`) : url;
 }
 
 /** A URL for error messages, without credentials or a query, which may hold secrets. */

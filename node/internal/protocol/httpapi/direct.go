@@ -56,7 +56,7 @@ func connectSender(ctx context.Context, o Options, login *auth.Login) (*sender, 
 	hooks := sessioncost.Hooks(o.Budget)
 	s.runtime, err = host.Connect(ctx, o.NodeURL, host.Options{
 		Name: own, Key: key, Domain: o.Domain, Dial: o.Dial, NoDirect: true, Policy: fmt.Sprintf(refuseInput, own),
-		Internal: hostopts.Connect{Node: &hooks},
+		Encryption: host.EncryptionPrefer, Internal: hostopts.Connect{Node: &hooks},
 	})
 	if err != nil {
 		s.withdraw()

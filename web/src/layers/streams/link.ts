@@ -111,7 +111,8 @@ export class Link {
     const late = this.#port.now() + deadline / 2;
     const value = encodePacket({ kind, fromReceiver: receiving, id, offset, body });
     const { relayOnly } = offer;
-    const packet = { from: local, to: remote, value, control: controlCode, lane, deadline, relayOnly, left };
+    const automatic = receiving && kind !== Kind.credit; // credit shows that the application has accepted
+    const packet = { from: local, to: remote, value, control: controlCode, lane, deadline, relayOnly, automatic, left };
     return this.#port.send(packet).then(
       (sent) => {
         this.#direct = sent?.path !== "relay";
