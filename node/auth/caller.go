@@ -49,6 +49,14 @@ func (l *Login) Delegate(url address.Address) (withdraw func()) {
 	return func() { l.auth.delegates.Delete(url) }
 }
 
+// UserClaim returns the configured claim that has a token's user, or "" for the default.
+func (a *Authenticator) UserClaim() string {
+	if v := a.rules.Load().verifier; v != nil {
+		return v.config.Claims.User
+	}
+	return ""
+}
+
 // Delegated reports whether the login is that of a runtime which was opened through Delegate.
 func (l *Login) Delegated() bool { return l.delegate }
 
