@@ -43,7 +43,13 @@ func TestAReturnToAnotherNodeAsAnotherUser(t *testing.T) {
 	must(0, backend.Topic("news").Publish(ctx, "for ann"))
 	pending := backend.Post(host.Draft{To: d.runtime.Address(), Value: "for ann"})
 	d.router.PointAt(s.nodes[1].URL())
+	d.runtime.Close() // a runtime takes no token of another user
 	d.comeBack("bob", false)
+	d.runtime = must(host.Connect(ctx, d.router.URL, options))
+	defer d.runtime.Close()
+	d.unsubscribe = nil
+	d.runtime.Listen(func(m *host.Message) { d.receive(m.Text()) })
+	d.subscribe(ctx)
 	_, err := pending.Wait(ctx)
 	awaitTopic("after")
 	if err == nil || slices.Contains(received, "for ann") {

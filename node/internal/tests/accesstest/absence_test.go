@@ -251,6 +251,7 @@ func (r *absenceRun) absence() {
 	user, newRun := d.user, r.chance(25)
 	if r.chance(50) {
 		user = pick(r.generator, slices.DeleteFunc(slices.Clone(deviceUsers), func(u string) bool { return u == d.user })...)
+		newRun = true // a runtime takes no token of another user
 		r.tally["other user"]++
 	}
 	undisturbed = undisturbed && user == d.user && !newRun

@@ -260,7 +260,7 @@ func (r *directRun) awaitPermit(p *party) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeouts.Long)
 	defer cancel()
 	r.serial++
-	endpoint := must(r.receiver.Register(fmt.Sprint(r.receiver.Address(), "/children/", r.serial), nil))
+	endpoint := must(r.receiver.Register(fmt.Sprint("comm://", r.receiver.Domain(), "/board/children/", r.serial), nil))
 	must(0, endpoint.Ready(ctx))
 	endpoint.Close()
 	p.oldOrgPermit = false
