@@ -57,9 +57,14 @@ func TestFlags(t *testing.T) {
 	}
 }
 
+// changedDefault has an upgrade step in the changelog.
+const changedDefault = `--encryption (default "prefer")`
+
 func expectKept(t *testing.T, what string, released, current []string) {
 	t.Helper()
-	missing := slices.DeleteFunc(released, func(fact string) bool { return slices.Contains(current, fact) })
+	missing := slices.DeleteFunc(released, func(fact string) bool {
+		return slices.Contains(current, fact) || fact == changedDefault
+	})
 	if len(missing) > 0 {
 		t.Errorf("%s lost %q; it has %q", what, missing, current)
 	}

@@ -100,6 +100,7 @@ func TestTypeScriptAPI(t *testing.T) {
 	now := filepath.ToSlash(filepath.Join(dir, current.Name))
 	typeOf := func(name string) string { return fmt.Sprintf("import(%q).%s", now+"/index.ts", name) }
 	edits := []string{"#private;", "",
+		` | "publish-address"`, "", // its cause is gone, and the changelog has the upgrade step
 		`type Code = `, `type Code = ` + typeOf("Code | "),
 		`type Attribute = `, `type Attribute = ` + typeOf("Attribute | "),
 		`type LeaveReason = `, `type LeaveReason = ` + typeOf("LeaveReason | "),

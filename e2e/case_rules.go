@@ -14,6 +14,9 @@ import (
 
 const waitForDirect = `{"path":{"rules":[{"decision":"wait"}]}}`
 
+// anyPeerMayConnect lets a connection come before the first message.
+const anyPeerMayConnect = `{"peer":{"rules":[{"decision":true}]}}`
+
 // deny are rules that let no message pass for which a condition holds. They forbid peer connections too, which would
 // otherwise come back on a slow machine.
 func deny(attribute, operator, params string) string {
@@ -95,7 +98,9 @@ func waitInVain(ctx context.Context, st *stage) error {
 
 // connectWaiting joins both ends to the node, a with the rule that it waits for peer connections.
 func (st *stage) connectWaiting(ctx context.Context) error {
-	if err := st.b.connect(ctx, st.joining(st.b)); err != nil {
+	open := st.joining(st.b)
+	open.Policy = anyPeerMayConnect
+	if err := st.b.connect(ctx, open); err != nil {
 		return err
 	}
 	patient := st.joining(st.a)

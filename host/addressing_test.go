@@ -39,28 +39,39 @@ func wantWarnings(t *testing.T, r *host.Runtime, text string, want ...string) {
 	}
 }
 
-func TestPublishAddressThatLooksLikeAPath(t *testing.T) {
+func TestThePathsOfANameAreItsOwners(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node, ctx := serveInBubble(t, ""), t.Context()
-		owner := node.Connect(host.Options{Name: "files"})
-		other := node.Connect(host.Options{})
-		listenAt(t, owner, filesAt+"/status", func(m *host.Message) { m.Reply("fine") })
-		changes := listenAt(t, other, filesAt+"/changes", nil)
-		host.Check(t, owner.Send(ctx, changes.Address(), "deliberate"))
-		_, err := changes.Receive(ctx)
-		host.Check(t, err)
-		for range 2 {
-			host.Check(t, other.Send(ctx, filesAt+"/children/a.jpg", "mistaken"))
+		owner, other, spy := node.Connect(host.Options{}), node.Connect(host.Options{}), node.Connect(host.Options{})
+		listenAt(t, owner, filesAt+"/*", func(m *host.Message) { m.Reply(m.Encrypted) })
+		for _, path := range []string{"/status", "/changes", "/children", "/children/a.jpg"} {
+			e, err := spy.Register(filesAt+path, func(*host.Message) { t.Error("overheard", path) })
+			host.Check(t, err)
+			host.WantError(t, e.Ready(ctx), host.NameTaken)
+			reply, err := other.Request(ctx, filesAt+path, "")
+			if host.Check(t, err); reply.Text() != "true" {
+				t.Errorf("%s was not encrypted", path)
+			}
 		}
+		host.WantError(t, other.Send(ctx, filesAt+"/registration", "live"), host.UnsupportedAddress)
+	})
+}
 
-		_, err = other.Request(ctx, filesAt+"/status", "")
+func TestRequestsToAPublishAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const status = "comm://localhost/board/status"
+		node, ctx := serveInBubble(t, ""), t.Context()
+		owner, other := node.Connect(host.Options{}), node.Connect(host.Options{})
+		listenAt(t, owner, "comm://localhost/board", nil)
+		listenAt(t, owner, status, func(m *host.Message) { m.Reply(m.Encrypted) })
+		_, err := other.Request(ctx, status, "")
 		host.WantError(t, err, host.UnsupportedAddress, "publish address")
-		_, err = other.Ask(ctx, host.Draft{To: filesAt + "/status", Value: "", Type: "read"})
+		_, err = other.Ask(ctx, host.Draft{To: status, Value: "", Type: "read"})
 		host.Check(t, err)
-		_, err = owner.Request(ctx, filesAt+"/status", "")
-		host.Check(t, err)
-		wantWarnings(t, owner, "publish address", filesAt+"/status")
-		wantWarnings(t, other, "publish address", filesAt+"/children/a.jpg")
+		reply, err := owner.Request(ctx, status, "")
+		if host.Check(t, err); reply.Text() != "false" {
+			t.Error("a publication, which the node gets too, is called encrypted")
+		}
 	})
 }
 

@@ -63,9 +63,10 @@ func someKey(t *testing.T) *identity.Key {
 }
 
 func TestEachPairOfEncryptionModes(t *testing.T) {
-	modes := []Encryption{"", EncryptionRequire, EncryptionOff}
+	modes := []Encryption{"", EncryptionPrefer, EncryptionRequire, EncryptionOff}
+	strict := func(mode Encryption) bool { return mode == "" || mode == EncryptionRequire }
 	for i := range 2 * len(modes) * len(modes) {
-		mine, theirs, byName := modes[i%3], modes[i/3%3], i < 9
+		mine, theirs, byName := modes[i%4], modes[i/4%4], i < 16
 		t.Run(fmt.Sprintf("%s to %s, by name %v", mine, theirs, byName), func(t *testing.T) {
 			t.Parallel()
 			n, seen := startNode(t).tapped(t, nil)
@@ -77,11 +78,11 @@ func TestEachPairOfEncryptionModes(t *testing.T) {
 			answer, err := alice.Request(testContext(t), to, strings.Repeat(marked, 10_000))
 			encrypted := mine != EncryptionOff && theirs != EncryptionOff
 			readable := strings.Contains(seen.String(), marked)
-			if readable != (!encrypted && mine != EncryptionRequire) {
+			if readable != (!encrypted && !strict(mine)) {
 				t.Errorf("the node could read it: %v", readable)
 			}
-			if !encrypted && (mine == EncryptionRequire || theirs == EncryptionRequire) {
-				if wantError(t, err, NotEncrypted); mine == EncryptionRequire && err.(*Error).Maybe {
+			if !encrypted && (strict(mine) || strict(theirs)) {
+				if wantError(t, err, NotEncrypted); strict(mine) && err.(*Error).Maybe {
 					t.Error("in doubt, though it never left")
 				}
 				return
@@ -98,7 +99,7 @@ func TestEachPairOfEncryptionModes(t *testing.T) {
 
 func TestAPeerRestartsWithAnotherEncryptionMode(t *testing.T) {
 	n, key := startNode(t), someKey(t)
-	alice := n.ready(t, Options{Listener: echoing})
+	alice := n.ready(t, Options{Listener: echoing, Encryption: EncryptionPrefer})
 	for i, mode := range []Encryption{"", "", EncryptionOff, "", EncryptionOff, EncryptionRequire, EncryptionOff} {
 		bob := n.ready(t, Options{Name: "bob", Key: key, Encryption: mode, Listener: echoing})
 		from, to := alice, bob
@@ -119,7 +120,8 @@ func TestAPeerRestartsWithAnotherEncryptionMode(t *testing.T) {
 func TestANodeThatWithholdsPrekeys(t *testing.T) {
 	n, seen := startNode(t).tapped(t, strings.NewReplacer(`"prekey":"`, `"prekey":"","was":"`))
 	bob := n.ready(t, Options{Name: "bob", Listener: echoing})
-	for _, o := range []Options{{Encryption: EncryptionRequire}, {Pins: map[string]string{"bob": bob.URL()}}} {
+	pins := map[string]string{"bob": bob.URL()}
+	for _, o := range []Options{{}, {Encryption: EncryptionRequire}, {Encryption: EncryptionPrefer, Pins: pins}} {
 		wantError(t, n.ready(t, o).Send(testContext(t), bobsAt, marked), NotEncrypted)
 	}
 	if strings.Contains(seen.String(), marked) {
@@ -152,9 +154,11 @@ func TestRequireAndPinsRefusePlainJSON(t *testing.T) {
 		o.Listener = func(m *Message) { t.Error("accepted", m.Text()) }
 		bob, alice := startOlder(t, n, bobsAt), n.ready(t, o)
 		events := alice.Events(ctx)
-		wantError(t, alice.Send(ctx, bobsAt+"/changes", marked), NotEncrypted)
 		if o.Pins == nil {
+			wantError(t, alice.Send(ctx, "comm://"+testDomain+"/bob/changes", marked), NotEncrypted)
 			wantError(t, alice.Send(ctx, bobsAt, marked), NotEncrypted)
+		} else {
+			wantError(t, alice.Send(ctx, bobsAt, marked), PinMismatch)
 		}
 		bob.send(message.Envelope{ID: 2, Type: message.Event, From: bobsAt, To: alice.Address(), Body: []byte(`{}`)})
 		for e := range events {

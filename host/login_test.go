@@ -46,7 +46,7 @@ func TestReceiversSeeTheUser(t *testing.T) {
 		t.Errorf("%v, %v", reply, err)
 	}
 
-	changes, err := bob.Register("alice/changes", nil)
+	changes, err := bob.Register("comm://localhost/board/changes", nil)
 	host.Check(t, err)
 	host.Check(t, changes.Ready(ctx))
 	host.Check(t, alice.Send(ctx, changes.Address(), "news"))

@@ -36,7 +36,7 @@ type Options struct {
 	Token string
 	// TokenFunc replaces Token. It is called before each connection attempt, when two thirds of a token's lifetime
 	// have passed, and when a join or subscription is forbidden (see FreshTokenWanted). A refresh does not interrupt
-	// traffic, and failures are retried.
+	// traffic, and failures are retried. A token of another user than the first counts as a failure.
 	TokenFunc func(context.Context) (string, error)
 	// Key is the runtime's identity. nil: the key in Store, or else a new one on each run.
 	Key *identity.Key

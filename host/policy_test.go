@@ -126,7 +126,7 @@ func TestWaitForThePeerConnection(t *testing.T) {
 		n := startNode(t)
 		o.Loopback, o.Policy = true, `{"path":{"rules":[{"decision":"wait"}]}}`
 		alice := n.connect(t, o)
-		o.Policy = ""
+		o.Policy = `{"peer":{"rules":[{"decision":true}]}}` // or the first message would have to be accepted
 		for _, without := range []bool{false, true} {
 			o.NoDirect = without
 			bob := n.connect(t, o)

@@ -2,6 +2,7 @@ package host_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -45,7 +46,7 @@ func TestPolicyJudgesTheUserOnEveryPath(t *testing.T) {
 	relayOnly := `{"path":{"rules":[{"decision":"never"}]}}`
 	host.Check(t, errors.Join(alice.SetPolicy(ctx, ""), eve.SetPolicy(ctx, relayOnly)))
 	for _, sender := range []*host.Runtime{eve, alice} {
-		changes, err := bob.Register(sender.Address()+"/changes", nil)
+		changes, err := bob.Register(strings.Replace(sender.Address(), "hyperty:", "comm:", 1)+"/changes", nil)
 		host.Check(t, err)
 		host.Check(t, changes.Ready(ctx))
 		host.Check(t, sender.Send(ctx, changes.Address(), "refused unless from alice"))

@@ -128,11 +128,11 @@ func TestStoreOutlivesAWrongGuess(t *testing.T) {
 
 func TestURLSpellings(t *testing.T) {
 	for text, want := range map[string]string{
-		" HTTP://a.example:81/ ": "ws://a.example:81/ws", "a.example:81/ws/": "ws://a.example:81/ws",
+		" HTTP://a.example:81/ ": "ws://a.example:81/ws", "a.example:81/ws/": "wss://a.example:81/ws",
 		":8080": "ws://localhost:8080/ws", "[::1]:8080": "ws://[::1]:8080/ws", "a.example:443": "wss://a.example:443/ws",
 		"wss://a.example/x/ws//?k=v#f": "wss://a.example/x/ws?k=v", "ws://a.example/x/": "ws://a.example/x/",
 		"//a.example/ws": "wss://a.example/ws", "a.example": "wss://a.example/ws", "node": "ws://node/ws",
-		"10.0.0.1": "ws://10.0.0.1/ws", "a.localhost": "ws://a.localhost/ws",
+		"10.0.0.1": "ws://10.0.0.1/ws", "a.localhost": "ws://a.localhost/ws", "node:81": "ws://node:81/ws",
 	} {
 		if u, _, err := readURLs(text); err != nil || u.String() != want {
 			t.Errorf("%q: %v, %v", text, u, err)

@@ -18,6 +18,7 @@ import (
 	"github.com/hyroute/hyroute/host/internal/streams"
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/nodeurl"
+	"github.com/hyroute/hyroute/internal/tokenuser"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -32,6 +33,7 @@ func milli(i engine.Instant) time.Duration { return time.Duration(i) * time.Mill
 // for concurrent use.
 type Runtime struct {
 	options  Options
+	owner    *tokenuser.Owner
 	clock    *sleepClock
 	node     *url.URL // the first of nodeURLs
 	nodeURLs string
@@ -86,6 +88,11 @@ func Connect(ctx context.Context, nodeURL string, o Options) (*Runtime, error) {
 	if err != nil {
 		return nil, err
 	}
+	owner, err := o.bindToUser(ctx, previous != nil)
+	if err != nil {
+		storage.end()
+		return nil, err
+	}
 	storedGuess := previous != nil && storeHasGuess(o.Store)
 	if storedGuess {
 		o.Domain = givenDomain
@@ -106,6 +113,7 @@ func Connect(ctx context.Context, nodeURL string, o Options) (*Runtime, error) {
 		domain = previous.runtime.Domain()
 	}
 	r := &Runtime{options: o, node: u, nodeURLs: urls, domain: domain, inbox: newInbox(), done: make(chan struct{})}
+	r.owner = owner
 	r.clock = newSleepClock(o.Clock)
 	// Request IDs start at a random number. A late reply to an earlier owner of a name is delivered to the name's
 	// current owner, and must not match one of that owner's requests.

@@ -61,7 +61,7 @@ func TestMessagesOfAllSizesArriveUnchanged(t *testing.T) {
 		ctx := testContext(t)
 		if path == Direct {
 			// Otherwise a late acknowledgement lets the relay carry a copy, and the receipt may name either path.
-			o.Policy = `{"path":{"rules":[{"decision":"only"}]}}`
+			o.Policy = `{"path":{"rules":[{"decision":"only"}]},"peer":{"rules":[{"decision":true}]}}`
 		}
 		alice, bob := joined(t, ctx, o, path)
 		random := rand.NewChaCha8([32]byte{1})

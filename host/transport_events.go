@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/internal/icecheck"
 	"github.com/hyroute/hyroute/p2p"
@@ -103,6 +104,9 @@ func (t *transports) handle(in stubInput) {
 		t.loop.deliveries.receivePlain(in.stub, e.Envelope)
 	case stubs.LoggedIn:
 		t.loop.deliveries.loggedIn(e.User)
+		if err := t.loop.runtime.owner.IdentifyBy(cmp.Or(e.Claim, "sub")); err != nil {
+			t.loop.reportProblem("cannot store the user: " + err.Error())
+		}
 	case stubs.OpenSent:
 		t.loop.tell(&engine.OpenSent{Stub: in.stub, Resuming: e.Resuming})
 	case stubs.OpenRefused:

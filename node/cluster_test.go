@@ -79,6 +79,8 @@ func (u *user) expectReason(reason byte) {
 	}
 }
 
+const published = "comm://a.example/x/changes"
+
 func TestClusterRoutesJSON(t *testing.T) {
 	a, b, c := newCluster(t, nil)
 	from, to, third := a.enter(), b.enter(), c.enter()
@@ -88,14 +90,14 @@ func TestClusterRoutesJSON(t *testing.T) {
 	allocated := answer["value"].(fields)["allocated"].([]any)[0].(string)
 	third.expect(403, create(third, allocated, ""))
 	third.watch(x)
-	third.watch(x + "/changes")
-	to.watch(x + "/changes")
+	third.watch(published)
+	to.watch(published)
 	large := strings.Repeat("v", 1<<20-1024)
-	for _, url := range []string{to.url, to.url + "/p2p", x, allocated, x + "/changes"} {
+	for _, url := range []string{to.url, to.url + "/p2p", x, allocated, published} {
 		from.send(from.jsonTo(url, "update", `{"value":"`+url+large+`"}`))
 		to.expectBody("value", url+large)
 	}
-	third.expectBody("value", x+"/changes"+large) // and nothing that has an owner
+	third.expectBody("value", published+large) // and nothing that has an owner
 	to.drop()
 	b.node.mesh.Sync()
 	from.expect(404, from.jsonTo(x, "update", `{}`))

@@ -57,7 +57,7 @@ func TestMessagingRulesCoverEveryRoute(t *testing.T) {
 		to, colleague, stranger := there.enterTenant("to", "a"), here.enterTenant("c", "a"), here.enterTenant("s", "b")
 		to.expect(200, create(to, x, ""))
 		const unowned = "hyperty://a.example/unowned"
-		to.watch(x + "/changes")
+		to.watch(published)
 		to.watch(unowned)
 		allocated := to.expect(200, to.jsonTo("domain://msg-node.a.example/address-allocation", "create", `{}`))
 		owned := []string{to.url, to.url + "/p2p", to.url + "/ua", x, x + "/part", "hyperty://a.example/" + to.key.ID(),
@@ -76,16 +76,16 @@ func TestMessagingRulesCoverEveryRoute(t *testing.T) {
 			stranger.expect(code, stranger.jsonTo(url, "update", `{"value":"no"}`))
 			stranger.send(stranger.jsonTo(url, "response", `{"code":200,"value":"no"}`))
 		}
-		stranger.watch(x + "/changes")
+		stranger.watch(published)
 		stranger.watch(unowned)
-		for _, url := range []string{x + "/changes", unowned} {
+		for _, url := range []string{published, unowned} {
 			forged := fmt.Sprintf(`%s%q`+"\n,", senderMark, colleague.url)
 			stranger.send(forged + stranger.jsonTo(url, "update", `{"value":"no"}`)[1:])
 			stranger.expectBody("value", "no") // its own
 		}
 		stranger.announced()
 
-		for _, url := range append(owned, x+"/changes", unowned) {
+		for _, url := range append(owned, published, unowned) {
 			colleague.send(colleague.jsonTo(url, "update", `{"value":"yes"}`))
 			if got := to.next(); got["body"].(fields)["value"] != "yes" || got["user"] != "c" || len(got) != 6 {
 				t.Errorf("%s: got %v", url, got)

@@ -323,10 +323,13 @@ func (sc *sessionControl) refuseLogin(e *message.Envelope, err error) {
 	sc.client.socket.closeWith(code, err.Error())
 }
 
-// appendLogin appends the JSON members that tell a client its user and when its token expires.
+// appendLogin appends the JSON members that tell a client its user, the claim that has it, and when its token expires.
 func (sc *sessionControl) appendLogin(b []byte) []byte {
 	if user := sc.client.user(); user != "" {
 		b = message.AppendString(append(b, `,"user":`...), user)
+	}
+	if claim := sc.client.node.config.Auth.UserClaim(); claim != "" {
+		b = message.AppendString(append(b, `,"userClaim":`...), claim)
 	}
 	if expires := sc.client.login.Load().Expires(); !expires.IsZero() {
 		b = strconv.AppendInt(append(b, `,"tokenExpires":`...), max(1, time.Until(expires).Milliseconds()), 10)

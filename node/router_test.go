@@ -286,3 +286,12 @@ func TestNothingOfPayloadsIsLogged(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheRegistryPublishesRegistrations(t *testing.T) {
+	w := newWorld(t, nil)
+	mallory := w.enter()
+	for _, to := range []string{x + "/registration", "comm://a.example/o/registration"} {
+		mallory.watch(to)
+		mallory.expect(403, mallory.jsonTo(to, "update", `{"value":"live"}`))
+	}
+}

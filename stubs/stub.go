@@ -163,7 +163,10 @@ type Renewed struct{ ICEServers []ICEServer }
 type Granted struct{ BulkRelay uint64 }
 
 // LoggedIn reports the user that the node verified for this runtime, whenever it changes. Empty means anonymous.
-type LoggedIn struct{ User string }
+type LoggedIn struct {
+	User  string
+	Claim string // the token's claim that has the user, unless that is sub
+}
 
 // Revoked reports that the login of Peer ended or changed.
 type Revoked struct{ Peer address.Address }

@@ -184,10 +184,12 @@ func TestListenAndSend(t *testing.T) {
 func TestStreamAndEcho(t *testing.T) {
 	node, _ := serve(t)
 	trace := filepath.Join(t.TempDir(), "trace.txt")
-	l := start(t, "listen", "--node", node, "--name", "alice", "--loopback", "--json", "--echo", "--count", "1500", "--trace", trace)
-	l.line(t, "listening")
 	policy := filepath.Join(t.TempDir(), "policy.json") // or a slow set-up could outlast the messages
-	check(t, os.WriteFile(policy, []byte(`{"path": {"rules": [{"decision": "wait"}]}}`), 0o600))
+	rules := `{"path": {"rules": [{"decision": "wait"}]}, "peer": {"rules": [{"decision": true}]}}`
+	check(t, os.WriteFile(policy, []byte(rules), 0o600))
+	l := start(t, "listen", "--node", node, "--name", "alice", "--loopback", "--json", "--echo", "--count", "1500",
+		"--trace", trace, "--policy", policy)
+	l.line(t, "listening")
 	code, out, problems := once("", "send", "hyperty://localhost/alice", "--node", node, "--loopback",
 		"--policy", policy, "--count", "1500", "--rate", "500", "--json")
 	var s summary

@@ -26,8 +26,8 @@ func TestExplain(t *testing.T) {
 		t.Errorf("%d %s%s", code, out, problems)
 	}
 	for to, want := range map[string]string{
-		"hyperty://elsewhere.example/x":   `no route (refused): the address is in another domain, "elsewhere.example"`,
-		"hyperty://localhost/bob/changes": "multicast: use the Message Node",
+		"hyperty://elsewhere.example/x": `no route (refused): the address is in another domain, "elsewhere.example"`,
+		"comm://localhost/bob/changes":  "multicast: use the Message Node",
 	} {
 		if code, out, problems = once("", "explain", to, "--node", node); code != 0 || !strings.Contains(out, want) {
 			t.Errorf("%s: %d %s%s", to, code, out, problems)

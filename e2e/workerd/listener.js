@@ -44,7 +44,7 @@ export class Listener extends HyrouteObject {
     const room = await me.join(name, { secret, directLimit: this.#has("direct") ? 16 : 0 });
     this.#watch(room);
     void this.#follow(await room.openLog());
-    me.register(`hyperty://localhost/board-${name}/changes`, ({ value }) => this.#record("publication", value));
+    me.register(`comm://localhost/board-${name}/changes`, ({ value }) => this.#record("publication", value));
   }
 
   async onMessage(message) {

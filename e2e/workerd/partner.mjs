@@ -59,7 +59,7 @@ export class Partner {
       queue: () => me.queue(`${name}.jobs`).send(value, patient),
       room: () => (privately && object ? room.send(object, value) : room.broadcast(value)),
       log: () => this.log.append(value),
-      publication: () => this.board.send(`${this.board.address}/changes`, value),
+      publication: () => this.board.send(`comm://localhost/board-${name}/changes`, value),
     };
     return senders[kind]();
   }

@@ -1,5 +1,5 @@
 import { inCurrentZone } from "./base/frameworks.ts";
-import type { ConnectOptions } from "./api/connect-options.ts";
+import { checkConnectOptions, type ConnectOptions } from "./api/connect-options.ts";
 import type { NameIn, ValidSchema } from "./api/schema.ts";
 import type { Untyped } from "./base/message.ts";
 import { badOption } from "./base/options.ts";
@@ -29,6 +29,7 @@ export async function connect<App extends ValidSchema<App> = Untyped, Own extend
   options: ConnectOptions = {},
 ): Promise<Runtime<App, Own>> {
   if (typeof options === "string") throw badOption("options", 'an object such as { name: "alice" }', options);
+  checkConnectOptions(options);
   const { store } = options;
   options = { ...options, WebSocket: options.WebSocket ?? defaultWebSocket() };
   for (const name of ["token", "freshToken", "decide"] as const) options[name] = inCurrentZone(options[name]) as never;

@@ -3,9 +3,11 @@ import { canonical, domainOf } from "./base/address.ts";
 import type { Client } from "./api/client.ts";
 import { DestinationHandles } from "./api/destination-handles.ts";
 import { restoredByApplication } from "./api/layers.ts";
+import { checkOptions, type OptionNames } from "./base/option-names.ts";
 import { badOption, type ListenOptions, type RequestOptions, type SendOptions, type Sent } from "./base/options.ts";
 import type { StreamOptions, StreamSent, StreamSource, StreamTarget } from "./layers/streams/types.ts";
 import { warnIfUnknown } from "./base/unknown-names.ts";
+import type { User } from "./base/user.ts";
 import { encodeValue } from "./base/value.ts";
 import type { JoinOptions, Room } from "./layers/rooms/types.ts";
 import type { BrowsableQueue, Topic } from "./layers/queues/destinations.ts";
@@ -13,7 +15,7 @@ import { Endpoint } from "./api/endpoint.ts";
 import { HyrouteError } from "./base/errors.ts";
 import { fingerprint } from "./base/fingerprint.ts";
 import type { RuntimeEvents } from "./api/events.ts";
-import type { Listener } from "./api/inbox.ts";
+import { type Listener, listenOptions } from "./api/inbox.ts";
 import type { Restored } from "./storage/saved-session.ts";
 import type { Untyped } from "./base/message.ts";
 import type { AddressIn, AddressOf, EndpointName, IfMatching, MessageAt, NameIn, ProgressFrom } from "./api/schema.ts";
@@ -50,12 +52,12 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
   readonly #destinations: DestinationHandles;
 
   /** @internal */
-  constructor(client: Client, name: string, options: ListenOptions) {
+  constructor(client: Client, name: string, concurrency: number | undefined) {
     markRaw(this);
     this.#client = client;
     this.fingerprint = fingerprint(client.options.identity.id);
     this.#destinations = new DestinationHandles(client.port, client.layers.queues);
-    client.own = client.endpoints.open(name, undefined, options);
+    client.own = client.endpoints.open(name, undefined, { concurrency: concurrency ?? 1 });
     this.#own = new Endpoint(client, client.own);
     this.restored = restoredByApplication(client.port, client.options.act?.restored);
     // Own properties, so that they can be spread, serialised and read through a Proxy.
@@ -63,6 +65,11 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
       address: { enumerable: true, get: () => this.#own.address },
       url: { enumerable: true, get: () => client.options.home.url },
     });
+  }
+
+  /** @internal */
+  get _user(): User {
+    return this.#client.options.first.stub.login.owner;
   }
 
   /** Resolves when others can reach `address`, or rejects with the cause. See `Endpoint.ready`. */
@@ -92,6 +99,7 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
     options?: ListenOptions,
   ): () => void {
     if (name === "message") return this.#own.listen(handler as Listener, options);
+    checkOptions("on", options, listenOptions);
     warnIfUnknown("event", name, eventNames);
     return this.#client.options.emitter.on(name, handler as (event: RuntimeEvents[Name]) => unknown);
   }
@@ -157,7 +165,9 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
   }
 
   /** Reports how a message would be routed now, and why. Nothing is sent. Waits for a first connection if need be. */
-  async explain(to: string, { wish }: { wish?: "never" } = {}): Promise<Explanation> {
+  async explain(to: string, options: { wish?: "never" } = {}): Promise<Explanation> {
+    checkOptions("explain", options, { wish: true } satisfies OptionNames<typeof options>);
+    const { wish } = options;
     const client = this.#client;
     const { home } = client.options;
     const address = (): string => home.correct(canonical(to));

@@ -1,11 +1,12 @@
 import { Client } from "./api/client.ts";
-import { type ConnectOptions, warnOfUnknownOptions } from "./api/connect-options.ts";
+import type { ConnectOptions } from "./api/connect-options.ts";
 import { Emitter } from "./api/events.ts";
 import { aborted, deferred, onAbort } from "./base/async.ts";
 import { hex } from "./base/bytes.ts";
 import { HyrouteError, type Warning } from "./base/errors.ts";
 import { Identity } from "./base/identity.ts";
 import { badOption, concurrencyOf, duration } from "./base/options.ts";
+import { User } from "./base/user.ts";
 import { Door } from "./core/door.ts";
 import { Home } from "./core/home.ts";
 import { Machine } from "./core/machine.ts";
@@ -38,7 +39,7 @@ const ignore = (): void => undefined;
 export type NodeUrls = string | URL | readonly (string | URL)[];
 
 /** A saved session that follows its runtime. */
-type Session = SavedSession & { client: Client };
+type Session = SavedSession & { client: Client; openFor(user: User): SavedSession };
 
 /** The rest of `connect`, once its store, if any, is open. @internal */
 export async function start(url: NodeUrls, options: ConnectOptions, session?: Session): Promise<Runtime> {
@@ -50,7 +51,6 @@ export async function start(url: NodeUrls, options: ConnectOptions, session?: Se
   if (freshToken !== undefined && (typeof freshToken !== "function" || typeof token !== "function")) {
     throw badOption("freshToken", "a function, beside a token function", freshToken);
   }
-  warnOfUnknownOptions(options);
   concurrencyOf(options);
   duration("readyTimeout", options.readyTimeout);
   checkConnectionsPerPeer(options.connectionsPerPeer);
@@ -72,6 +72,7 @@ class Startup {
   readonly #nodes: Map<string, string>;
   readonly #WebSocket: typeof WebSocket;
   readonly #privacy: Privacy;
+  readonly #user: User;
   readonly #emitter = new Emitter();
   readonly #cancelled = deferred<never>();
   readonly #opening = deferred<Opening>();
@@ -89,6 +90,7 @@ class Startup {
     this.#nodes = new Map(Object.entries(options.nodes ?? {}).map(([domain, at]) => [domain, nodeUrls(at).join(" ")]));
     this.#privacy = new Privacy(this.#url.hostname, options.encryption, options.pins);
     this.#WebSocket = options.WebSocket!;
+    this.#user = new User(options.token);
     if (options.warning) this.#emitter.on("warning", options.warning);
     this.#first = this.#dial(this.#opening.promise);
   }
@@ -98,15 +100,17 @@ class Startup {
   }
 
   async run(session?: Session): Promise<Runtime> {
-    const { seed, keep, policy, name, module } = this.#options;
+    const { seed, keep, policy, name, module, concurrency } = this.#options;
     const instance = instantiate(module, (late) => !this.#failed && !this.#client?.ended && (!late || this.#offline));
     this.#useIdleTime(instance);
     const lost = (): unknown =>
       this.#client?.stop(new HyrouteError("superseded", "another page took this runtime's key"));
-    const key = Identity.load(seed, () => claimKey(this.#warn, lost));
+    let identified: Promise<User> | undefined;
+    const identify = (): Promise<User> => (identified ??= this.#first.stub.login.identify());
+    const key = Identity.load(seed, () => claimKey(this.#warn, lost, identify, !!keep));
     const saved: Promise<SavedSession | undefined> = keep
-      ? key.then((identity) => LastAct.restore(identity, this.#warn))
-      : Promise.resolve(session);
+      ? key.then(async (identity) => LastAct.restore(identity, await identify(), this.#warn))
+      : Promise.resolve(session && identify().then((user) => session.openFor(user)));
     try {
       const parts = Promise.all([key, this.#findDomain(), saved, this.#privacy.mode !== "off" && prepareSuite()]);
       const [identity, { domain, certain }, act] = await Promise.race([parts, this.#cancelled.promise]);
@@ -115,7 +119,12 @@ class Startup {
       act?.name(home.url);
       const client = this.#createClient(home, identity, act);
       if (session) session.client = client;
-      const runtime = new Runtime(client, name === "" ? identity.id : (name ?? identity.id), this.#options);
+      void this.#user.mistaken.promise.then(() => {
+        act?.disown?.();
+        const text = "the resumed session belongs to another user than the token; call connect again";
+        void client.stop(new HyrouteError("unauthorized", text, { reason: "other-user" }));
+      });
+      const runtime = new Runtime(client, name === "" ? identity.id : (name ?? identity.id), concurrency);
       this.#opening.resolve({
         domain,
         runtime: home.url,
@@ -161,6 +170,7 @@ class Startup {
       url: this.#urls,
       WebSocket: this.#WebSocket,
       token: tokenSource(this.#options.token, this.#options.freshToken),
+      owner: this.#user,
       warn: this.#warn,
       opening,
     });

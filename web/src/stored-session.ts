@@ -1,11 +1,12 @@
 import type { Client } from "./api/client.ts";
 import type { ConnectOptions } from "./api/connect-options.ts";
 import { deferred } from "./base/async.ts";
-import type { Bytes } from "./base/bytes.ts";
+import { type Bytes, fromUtf8, utf8 } from "./base/bytes.ts";
 import { HyrouteError } from "./base/errors.ts";
 import type { Event } from "./base/lines.ts";
 import { badOption, defaultDeadline } from "./base/options.ts";
 import type { Hibernation } from "./base/resource.ts";
+import type { User } from "./base/user.ts";
 import type { Door } from "./core/door.ts";
 import type { Loop } from "./core/loop.ts";
 import { hasAllParts, Machine } from "./core/machine.ts";
@@ -131,6 +132,16 @@ export class StoredSession implements SavedSession {
       this.close();
       throw storeError("open", cause);
     }
+  }
+
+  /** Ties the store to a user. Throws if it is another user's. @internal */
+  openFor(user: User): this {
+    if (this.hibernation) return this; // the node decides whose a HyrouteObject is
+    const record = this.#store.get("user");
+    const stored = record && fromUtf8(new Uint8Array(record));
+    if (user.excludes(stored)) throw new Error("it belongs to another user; give each user a store");
+    user.resume(stored, (mark) => mark && this.#open && this.#store.write(new Map([["user", utf8(mark)]])));
+    return this;
   }
 
   /** The unsettled messages, each with the wall-clock time of its deadline. */

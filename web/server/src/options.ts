@@ -27,21 +27,26 @@ export function checkOptions(options: NodeOptions): void {
   refuseBoth(options, "port", "--listen");
 }
 
+/** It has the code of the client's errors, whose class this package does not depend on. */
+function badOption(text: string): TypeError {
+  return Object.assign(new TypeError(`startNode: ${text}`), { code: "bad-option" });
+}
+
 function checkTypes(options: unknown): void {
-  if (!isRecord(options)) throw new TypeError(`startNode: the options must be an object, got ${inspect(options)}`);
+  if (!isRecord(options)) throw badOption(`the options must be an object, got ${inspect(options)}`);
   for (const [name, value] of Object.entries(options)) {
     if (!Object.hasOwn(rules, name)) {
-      throw new TypeError(`startNode: unknown option "${name}"; the options are ${Object.keys(rules).join(", ")}`);
+      throw badOption(`unknown option "${name}"; the options are ${Object.keys(rules).join(", ")}`);
     }
     const { expected, accepts } = rules[name as keyof NodeOptions];
     if (value !== undefined && !accepts(value)) {
-      throw new TypeError(`startNode: ${name} must be ${expected}, got ${inspect(value)}`);
+      throw badOption(`${name} must be ${expected}, got ${inspect(value)}`);
     }
   }
 }
 
 function refuseBoth(options: NodeOptions, name: keyof NodeOptions, flag: string): void {
   if (options[name] && options.flags?.some((argument) => argument.split("=")[0] === flag)) {
-    throw new TypeError(`startNode: pass either the option ${name} or the flag ${flag}, not both`);
+    throw badOption(`pass either the option ${name} or the flag ${flag}, not both`);
   }
 }

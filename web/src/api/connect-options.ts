@@ -1,4 +1,5 @@
 import type { Warning } from "../base/errors.ts";
+import { checkOptions, type OptionNames } from "../base/option-names.ts";
 import type { ListenOptions } from "../base/options.ts";
 import type { Decide, Policy } from "../base/policy.ts";
 import type { GlobalClass, ModuleSource } from "../core/module.ts";
@@ -31,7 +32,7 @@ export interface ConnectOptions extends ListenOptions {
   token?: Token | undefined;
   /** Called in place of `token` after the node has forbidden a join or subscription, to bypass a cache. */
   freshToken?: (() => string | Promise<string>) | undefined;
-  /** Encrypts relayed messages end to end: if the peer can (the default), always, or never (docs/encryption.md). */
+  /** By default all but plain JSON is encrypted end to end. This allows more plaintext, or none (docs/encryption.md). */
   encryption?: Encryption | undefined;
   /** Fingerprints by name or address. No other runtime is accepted as the owner of such a name. */
   pins?: Readonly<Record<string, string>> | undefined;
@@ -73,7 +74,7 @@ export interface ConnectOptions extends ListenOptions {
   RTCPeerConnection?: GlobalClass<"RTCPeerConnection">;
 }
 
-const known: Record<keyof ConnectOptions, true> = {
+const connectOptions: OptionNames<ConnectOptions> = {
   name: true,
   token: true,
   freshToken: true,
@@ -100,8 +101,10 @@ const known: Record<keyof ConnectOptions, true> = {
   RTCPeerConnection: true,
 };
 
-/** Misspelt options are not refused, because programs may pass a larger configuration object. */
-export function warnOfUnknownOptions(options: ConnectOptions): void {
-  const unknown = Object.keys(options).filter((key) => !Object.hasOwn(known, key));
-  if (unknown.length > 0) console.warn(`hyroute: connect ignores unknown options: ${unknown.join(", ")}`);
+// Providers of TURN servers return the last two, which browsers once had.
+const iceServerOptions = { urls: true, username: true, credential: true, url: false, credentialType: false };
+
+export function checkConnectOptions(options: ConnectOptions): void {
+  checkOptions("connect", options, connectOptions);
+  for (const server of [options.iceServers ?? []].flat()) checkOptions("iceServers", server, iceServerOptions);
 }

@@ -1,5 +1,6 @@
 import { aborted, deferred, onAbort } from "../base/async.ts";
 import { HyrouteError, rejection } from "../base/errors.ts";
+import { checkOptions, type OptionNames } from "../base/option-names.ts";
 import { badOption, defaultDeadline, duration } from "../base/options.ts";
 import { encodeValue, ownedBytes } from "../base/value.ts";
 import type { Port } from "../layers/port.ts";
@@ -16,6 +17,42 @@ import type {
   Topic,
 } from "../layers/queues/destinations.ts";
 
+// A handler may pass a message on with its properties, as in send(value, { ...message }).
+const publishOptions: OptionNames<PublishOptions & Delivered> = {
+  contentType: true,
+  headers: true,
+  replyTo: true,
+  correlationId: true,
+  ttl: true,
+  group: true,
+  lastValue: true,
+  retain: true,
+  properties: true,
+  priority: true,
+  delay: true,
+  messageId: true,
+  type: true,
+  timestamp: true,
+  deadline: true,
+  signal: true,
+  from: false,
+  value: false,
+  body: false,
+  redelivered: false,
+  user: false,
+  text: false,
+};
+const requestOptions: OptionNames<QueueRequestOptions> = { ...publishOptions, timeout: true };
+const consumeOptions: OptionNames<ConsumeOptions> = {
+  durable: true,
+  credit: true,
+  priority: true,
+  concurrency: true,
+  selector: true,
+  observe: false,
+};
+const browseOptions: OptionNames<BrowseOptions> = { selector: true };
+
 /** Creates queue and topic objects. They capture their arguments at the call. */
 export class DestinationHandles {
   readonly #port: Port;
@@ -29,8 +66,10 @@ export class DestinationHandles {
   get(kind: string, name: string): BrowsableQueue & Topic {
     const send = async (value: unknown, options?: PublishOptions) =>
       this.#send(kind, name, value, options).result.promise;
-    const subscribe = async (handler: Handler, { ...options }: ConsumeOptions = {}) =>
-      this.#service().consume(kind, name, handler, options);
+    const subscribe = async (handler: Handler, options?: ConsumeOptions) => {
+      checkOptions(`${kind} ${name}`, options, consumeOptions);
+      return this.#service().consume(kind, name, handler, { ...options });
+    };
     return {
       address: async () => this.#service().address(kind, name),
       send,
@@ -48,11 +87,13 @@ export class DestinationHandles {
   }
 
   async *#browse(kind: string, name: string, options: BrowseOptions): AsyncGenerator<Delivered> {
+    checkOptions("browse", options, browseOptions);
     yield* this.#service().browse(kind, name, options);
   }
 
   #send(kind: string, name: string, value: unknown, options: PublishOptions = {}, role?: "reply"): Outgoing {
     const target = `${kind} ${name}`;
+    checkOptions(target, options, publishOptions);
     const message = this.#capture(target, value, options, role);
     const { result, signal, due } = message;
     this.#service().send(kind, name, message);
@@ -70,7 +111,9 @@ export class DestinationHandles {
     return message;
   }
 
-  async #request(name: string, value: unknown, { timeout, ...options }: QueueRequestOptions = {}): Promise<Delivered> {
+  async #request(name: string, value: unknown, all: QueueRequestOptions = {}): Promise<Delivered> {
+    checkOptions(`queue ${name}`, all, requestOptions);
+    const { timeout, ...options } = all;
     const port = this.#port;
     const { signal, replyTo, correlationId }: PublishOptions = options;
     const given = replyTo ?? correlationId;

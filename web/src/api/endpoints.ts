@@ -1,11 +1,12 @@
 import { canonical } from "../base/address.ts";
 import { type Code, HyrouteError, type Warning } from "../base/errors.ts";
 import type { Event } from "../base/lines.ts";
+import { checkOptions } from "../base/option-names.ts";
 import { concurrencyOf, type ListenOptions } from "../base/options.ts";
 import { report } from "../base/report.ts";
 import type { Sequencer } from "../base/sequencer.ts";
 import type { Home } from "../core/home.ts";
-import { Inbox, type InboxHooks, type Listener } from "./inbox.ts";
+import { Inbox, type InboxHooks, type Listener, listenOptions } from "./inbox.ts";
 import type { Readiness } from "./readiness.ts";
 
 const refusals: Readonly<Record<string, string>> = {
@@ -53,6 +54,7 @@ export class EndpointTable {
 
   /** Registers a name or an address. Throws `bad-address` or `bad-option`. */
   open(name: string, listener?: Listener, options?: ListenOptions): Inbox {
+    checkOptions("register", options, listenOptions);
     const { home, push } = this.#options;
     const isName = typeof name === "string" && !name.includes("://");
     const address = home.correct(canonical(isName ? `hyperty://${home.domain}/${name}` : name));

@@ -2,6 +2,7 @@ import { after } from "../base/clock.ts";
 import { inCurrentZone } from "../base/frameworks.ts";
 import { HoldUpMonitor } from "../base/hold-up.ts";
 import { KeyedQueue } from "../base/keyed-queue.ts";
+import { checkOptions, type OptionNames } from "../base/option-names.ts";
 import { badOption, concurrencyOf, type ListenOptions } from "../base/options.ts";
 import {
   admitIteration,
@@ -21,6 +22,8 @@ import { OpenRequests } from "./open-requests.ts";
 // An iterator that is dropped without `return` never ends its run, so only the latest ones are remembered.
 const maxLoops = 16;
 const end = { done: true, value: undefined } as const;
+
+export const listenOptions: OptionNames<ListenOptions> = { concurrency: true };
 
 /** Handles a message. If it returns a promise, the message counts as handled when that settles. */
 export type Listener<Received = Message> = (message: Received) => unknown;
@@ -109,6 +112,7 @@ export class Inbox {
   /** Adds a listener. Returns a function that removes it. */
   listen(listener: Listener, options?: ListenOptions): () => void {
     if (typeof listener !== "function") throw badOption("listener", "a function", listener);
+    checkOptions("listen", options, listenOptions);
     this.concurrency = concurrencyOf(options) ?? this.concurrency;
     for (const run of this.#running) this.queue.lock(run.delivery);
     this.#asynchronous ||= listener.constructor.name === "AsyncFunction";

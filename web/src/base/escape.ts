@@ -1,3 +1,5 @@
+import { checkOptions, type OptionNames } from "./option-names.ts";
+
 /** The `names` section of a node's configuration, if it differs from the defaults. */
 export interface NameSyntax {
   /** Default: `.` */
@@ -8,8 +10,11 @@ export interface NameSyntax {
   anyWords?: string;
 }
 
+const syntaxOptions: OptionNames<NameSyntax> = { separator: true, singleWord: true, anyWords: true };
+
 /** Returns any ID as one word of the name of a room, queue or topic: `inbox.${escapeName(id)}`. */
 export function escapeName(id: string, syntax: NameSyntax = {}): string {
+  if (typeof syntax !== "number") checkOptions("escapeName", syntax, syntaxOptions); // `map` passes an index
   const { separator = ".", singleWord = "*", anyWords = "#" } = syntax;
   if (typeof id !== "string" || id === "") throw new TypeError("the ID to escape must be a string that is not empty");
   if (id === singleWord || id === anyWords) return `\\${id}`;

@@ -1,3 +1,4 @@
+import { type OptionNames, optionsError } from "./option-names.ts";
 import { isPublishAddress } from "./address.ts";
 import type { Content, MessageType } from "./content.ts";
 import { fingerprint, readId } from "./fingerprint.ts";
@@ -52,6 +53,8 @@ export interface Envelope {
   /** The sender's runtime URL, even if it is this one. */
   readonly runtime?: string | undefined;
 }
+
+const replyOptions: OptionNames<NonNullable<Parameters<Message["reply"]>[1]>> = { code: true };
 
 /** A received message. */
 export class Message<T = any, Response = any, Progress = any> {
@@ -125,8 +128,11 @@ export class Message<T = any, Response = any, Progress = any> {
    */
   reply<Status extends number = number>(
     value: ReplyValue<Response, Progress, Status> | Omissible<Response>,
-    { code = 200 as Status }: { code?: Status } = {},
+    options: { code?: Status } = {},
   ): Promise<Sent> {
+    const error = optionsError("reply", options, replyOptions);
+    if (error) return Promise.reject(error);
+    const { code = 200 } = options;
     const message = toRaw(this);
     const { to, from, wantsReply } = message;
     const { plain } = message.#envelope;

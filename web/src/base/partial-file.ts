@@ -9,9 +9,9 @@ export interface PartialFiles<Result> {
   readonly place: string;
   /**
    * Opens or creates a file, and locks it. Resolves with undefined if it is locked already.
-   * A `temporary` file cannot be resumed.
+   * A `temporary` file cannot be resumed. `owner` stands for the receiving user, for a place that users share.
    */
-  open(name: string, temporary: boolean): Promise<PartialFile<Result> | undefined>;
+  open(name: string, temporary: boolean, owner?: string): Promise<PartialFile<Result> | undefined>;
 }
 
 /** The first bytes of a file. Calls do not overlap, and `truncate` comes once, before the first `append`. */

@@ -1,6 +1,6 @@
 const reported = new Set<string>();
 
-/** Reports a misspelt option or event name once. It is not refused, because working programs may pass it. */
+/** Reports a misspelt event name once. It is not refused, because libraries listen for the events of other providers. */
 export function warnIfUnknown(kind: string, name: string, known: readonly string[]): void {
   const input = `unknown ${kind} ${name}`;
   if (known.includes(name) || reported.has(input)) return;

@@ -1,7 +1,7 @@
 import { deferred } from "../base/async.ts";
 import { HyrouteError, type Warning } from "../base/errors.ts";
 import type { Message } from "../base/message.ts";
-import { badOption } from "../base/options.ts";
+import { checkOptions, type OptionNames } from "../base/option-names.ts";
 import type { ConnectOptions } from "../connect.ts";
 import type { Runtime } from "../runtime.ts";
 import { hasPendingMessages } from "../storage/session-records.ts";
@@ -21,10 +21,21 @@ import { SqlStore } from "./sql-store.ts";
 import { attached, platformObject } from "./stand-ins.ts";
 import { StorageReads } from "./storage-reads.ts";
 
-const optionNames = ["concurrency", "encryption", "pins", "policy", "decide", "warning", "trace"] as const;
-
 /** The options of `connect` that apply to a HyrouteObject. */
-export type ObjectOptions = Pick<ConnectOptions, (typeof optionNames)[number]>;
+export type ObjectOptions = Pick<
+  ConnectOptions,
+  "concurrency" | "encryption" | "pins" | "policy" | "decide" | "warning" | "trace"
+>;
+
+const objectOptions: OptionNames<ObjectOptions> = {
+  concurrency: true,
+  encryption: true,
+  pins: true,
+  policy: true,
+  decide: true,
+  warning: true,
+  trace: true,
+};
 
 /** The application's part of an object. */
 interface Application {
@@ -231,9 +242,7 @@ export class ObjectRuntime {
     await Promise.all([this.#session?.client.close(), this.#destroying]);
     this.destroyed = false;
     const { options } = application;
-    for (const key of Object.keys(options)) {
-      if (!optionNames.some((name) => name === key)) throw badOption("a key of options", optionNames.join(" or "), key);
-    }
+    checkOptions("HyrouteObject", options, objectOptions);
     this.rendezvous.remember();
     await this.rendezvous.introduce();
     this.#identity = this.rendezvous.identity;

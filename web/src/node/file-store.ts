@@ -1,6 +1,7 @@
 import { builtin } from "../base/builtins.ts";
 import { fromBase64url, utf8 } from "../base/bytes.ts";
 import { markRaw } from "../base/frameworks.ts";
+import { checkOptions, type OptionNames } from "../base/option-names.ts";
 import { badOption } from "../base/options.ts";
 import { pkcs8Prefix } from "../base/scheme.ts";
 import type { Changes, Store } from "../storage/store.ts";
@@ -30,10 +31,10 @@ export interface FileStoreOptions {
  * console.log(me.restored.length, "messages are pending from the previous run");
  * ```
  */
-export function fileStore(directory: string, { sync = false, ...unknown }: FileStoreOptions = {}): Store {
+export function fileStore(directory: string, options: FileStoreOptions = {}): Store {
   if (typeof directory !== "string" || !directory) throw badOption("the store's directory", "a path", directory);
-  for (const key of Object.keys(unknown)) throw badOption("an option of fileStore", "sync", key);
-  return new FileStore(directory, sync);
+  checkOptions("fileStore", options, { sync: true } satisfies OptionNames<FileStoreOptions>);
+  return new FileStore(directory, options.sync ?? false);
 }
 
 class FileStore implements Store {

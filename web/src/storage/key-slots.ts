@@ -16,25 +16,35 @@ export interface Slot {
 const held = new Map<number, KeyLease>();
 let queue: Promise<unknown> = Promise.resolve();
 
-/** Locks a free slot, preferably the one this tab took last. Rejects if the browser denies Web Locks. */
-export function takeSlot(locks: LockManager, lost: () => void): Promise<Slot> {
-  const taken = queue.then(() => take(locks, lost));
+/** Which slots a runtime may take. */
+export interface Choice {
+  /** Whether the slot that this tab took last will do. */
+  resumes(slot: number): boolean;
+  /** The slots of the runtime's user, which come next. */
+  readonly own: readonly number[];
+  /** Whether a slot is nobody's. */
+  isFree(slot: number): boolean;
+}
+
+/** Locks a slot that is not in use. Rejects if the browser denies Web Locks. */
+export function takeSlot(locks: LockManager, lost: () => void, choice: Choice): Promise<Slot> {
+  const taken = queue.then(() => take(locks, lost, choice));
   queue = taken.catch(() => undefined);
   return taken;
 }
 
-async function take(locks: LockManager, lost: () => void): Promise<Slot> {
+async function take(locks: LockManager, lost: () => void, { resumes, own, isFree }: Choice): Promise<Slot> {
   await Promise.all([...held.values()].map((lease) => lease.settled()));
   const lock = (slot: number, options: LockOptions) => acquire(locks, `hyroute key ${slot}`, options, lost);
-  const previous = previousSlot();
-  let slot = previous ?? 0;
-  let unlock = await lock(slot, { ifAvailable: true });
-  if (previous !== undefined && !held.has(slot)) {
-    unlock ??= await lock(slot, { signal: AbortSignal.timeout(reloadWait) });
+  let slot = previousSlot() ?? -1;
+  let unlock: (() => void) | undefined;
+  if (slot >= 0 && resumes(slot)) {
+    unlock = await lock(slot, { ifAvailable: true });
+    if (!held.has(slot)) unlock ??= await lock(slot, { signal: AbortSignal.timeout(reloadWait) });
   }
   for (let next = 0; !unlock; next++) {
-    slot = next;
-    unlock = await lock(slot, { ifAvailable: true });
+    slot = own[next] ?? next - own.length;
+    if (next < own.length || isFree(slot)) unlock = await lock(slot, { ifAvailable: true });
   }
 
   const lease = new KeyLease(() => {
@@ -47,7 +57,7 @@ async function take(locks: LockManager, lost: () => void): Promise<Slot> {
 }
 
 /** Session storage belongs to a tab and survives a reload. A duplicated tab gets a copy, and finds the lock taken. */
-export function previousSlot(): number | undefined {
+function previousSlot(): number | undefined {
   try {
     const stored = sessionStorage.getItem(storageKey);
     return stored !== null && /^\d+$/.test(stored) ? Number(stored) : undefined;

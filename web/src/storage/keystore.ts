@@ -4,9 +4,10 @@ import { type Claim, fingerprint } from "../base/identity.ts";
 import type { KeyPair, Scheme } from "../base/keys.ts";
 import { makeKey, webCrypto } from "../base/scheme.ts";
 import { KeyLease } from "../base/key-lease.ts";
+import type { User } from "../base/user.ts";
 import { inContentScript, sharedWithSite } from "./content-script.ts";
 import { Database } from "./database.ts";
-import { takeSlot, type Slot } from "./key-slots.ts";
+import { type Choice, takeSlot } from "./key-slots.ts";
 
 /** A key pair with its id, and the scheme that it is of. */
 interface Key {
@@ -14,12 +15,19 @@ interface Key {
   readonly pair: KeyPair;
 }
 
+/** Whose the key of a slot is. Keys without this record are nobody's yet. stored(0.9.0) */
+interface Holder {
+  readonly slot: number;
+  /** Undefined if the page that made the key never had a token. Only its tab can use that key again. */
+  readonly mark: string | undefined;
+}
+
 /**
- * Takes a key of this origin that nobody uses: two tabs must never open the same runtime. Each key has a number and is used under a
+ * Takes a key of this origin and this user that nobody uses: two tabs must never open the same runtime. Each key has a number and is used under a
  * Web Lock of that number; a tab that is loaded again finds the one it had. Where keys can not be kept, or tabs can not be told
  * apart, the key lives as long as the page. `lost` is called if another page takes the key away.
  */
-export async function claimKey(warn: (warning: Warning) => void, lost: () => void): Promise<Claim> {
+export async function claimKey(warn: (warning: Warning) => void, lost: () => void, identify: () => Promise<User>, keep: boolean): Promise<Claim> {
   const notKept = (code: Warning["code"], why: string, cause?: unknown): void =>
     warn({ code, text: `${why}: this page gets a new address and a new session on each load`, cause });
   const temporary = async (): Promise<Claim> => ({ ...(await keyOf()), lease: new KeyLease(), stable: false });
@@ -37,34 +45,74 @@ export async function claimKey(warn: (warning: Warning) => void, lost: () => voi
     else if (globalThis.isSecureContext) notKept("key-not-kept", "IndexedDB is unavailable or blocked");
     return temporary();
   }
-  const taking = takeSlot(locks, lost);
-  // The database opens while the lock is awaited: each takes a new page many milliseconds.
-  const loading = withDatabase(async (database) => loadKey(database, (await taking).slot));
-  loading.catch(() => undefined); // reported below
-  let taken: Slot;
+  let lease: KeyLease | undefined;
+  let locking = false;
+  // The token, the database and the browser's first call for a lock each take a new page many milliseconds, so they overlap.
+  const identified = identify();
+  locks.query().catch(() => undefined);
   try {
-    taken = await taking;
+    return await withDatabase(async (database) => {
+      const user = await identified;
+      if (user.mark === undefined && !keep) return temporary();
+      for (;;) {
+        const holders = await readHolders(database);
+        locking = true;
+        const taken = await takeSlot(locks, lost, choiceOf(holders, user));
+        locking = false;
+        lease = taken.lease;
+        const key = await loadKey(database, taken.slot, user, holders.get(taken.slot));
+        if (key) return { ...key, lease, stable: true };
+        lease.release();
+      }
+    });
   } catch (cause) {
-    notKept("no-web-locks", "the browser denied access to Web Locks", cause);
-    return temporary();
-  }
-  const { lease } = taken;
-  try {
-    return { ...(await loading), lease, stable: true };
-  } catch (cause) {
-    lease.release();
+    lease?.release();
     if (cause instanceof HyrouteError) throw cause;
-    notKept("key-not-kept", `the key could not be read from or written to IndexedDB (${messageOf(cause)})`, cause);
+    if (locking) notKept("no-web-locks", "the browser denied access to Web Locks", cause);
+    else notKept("key-not-kept", `the key could not be read from or written to IndexedDB (${messageOf(cause)})`, cause);
     return temporary();
   }
 }
 
-/** Reads the key of a slot whose lock this page holds, or makes and stores one. */
-async function loadKey(database: Database, slot: number): Promise<Key> {
-  const [kept] = await database.read(["keys"], (keys) => [keys.get(slot)]);
-  const key = await keyOf(kept as KeyPair | undefined);
+const holderKey = (slot: number): string => `user ${slot}`;
+
+async function readHolders(database: Database): Promise<Map<number, Holder>> {
+  // Strings sort behind the numbers under which the keys are.
+  const [holders] = await database.read(["keys"], (keys) => [keys.getAll(IDBKeyRange.lowerBound(""))]);
+  return new Map((holders as Holder[]).map((holder) => [holder.slot, holder]));
+}
+
+// A tab that is loaded again while it gets no token goes on as its last user. See `User.mistaken`.
+function choiceOf(holders: Map<number, Holder>, user: User): Choice {
+  const isOwn = (mark: string | undefined): boolean => mark !== undefined && user.is(mark);
+  return {
+    resumes(slot) {
+      const mark = holders.get(slot)?.mark;
+      return mark === undefined || (user.mark === undefined ? mark !== "" : isOwn(mark));
+    },
+    own: [...holders.values()].flatMap(({ slot, mark }) => (isOwn(mark) ? [slot] : [])).sort((a, b) => a - b),
+    isFree: (slot) => !holders.has(slot),
+  };
+}
+
+/**
+ * Reads the key of a slot whose lock this page holds, or makes and stores one. Undefined if another tab has given the slot to another
+ * user since `expected` was read.
+ */
+async function loadKey(database: Database, slot: number, user: User, expected: Holder | undefined): Promise<Key | undefined> {
+  const [kept, holder] = (await database.read(["keys"], (keys) => [keys.get(slot), keys.get(holderKey(slot))])) as [KeyPair?, Holder?];
+  if (holder && (!expected || holder.mark !== expected.mark)) return undefined;
+  const key = await keyOf(kept);
+  const mark = holder?.mark ?? user.mark;
+  const store = (keys: IDBObjectStore, mark: string | undefined): unknown => keys.put({ slot, mark } satisfies Holder, holderKey(slot));
   // Awaited, or a page that reloads right after its first connect would lose the address it has just given out.
-  if (!kept) await database.write("keys", (keys) => keys.add(key.pair, slot));
+  if (!kept || !holder || mark !== holder.mark) {
+    await database.write("keys", (keys) => {
+      if (!kept) keys.add(key.pair, slot);
+      store(keys, mark);
+    });
+  }
+  user.resume(mark, (next) => void withDatabase((later) => later.write("keys", (keys) => store(keys, next))).catch(() => undefined));
   return key;
 }
 

@@ -2,6 +2,7 @@ import { concat, fromUtf8, utf8, type Bytes } from "../base/bytes.ts";
 import { HyrouteError, type Warning } from "../base/errors.ts";
 import type { Event, Path } from "../base/lines.ts";
 import { acquire } from "../base/lock.ts";
+import type { User } from "../base/user.ts";
 import type { Loop } from "../core/loop.ts";
 import { Machine } from "../core/machine.ts";
 import type { Door } from "../core/door.ts";
@@ -18,6 +19,7 @@ const reloadWait = 3000;
 // What stands before the bytes of the snapshot and of the contents.
 interface Index {
   runtime: string;
+  user?: string | undefined;
   now: number;
   next: number;
   nextId: number;
@@ -46,6 +48,9 @@ export class LastAct {
   readonly #storage: StateStore;
   readonly #release: () => void;
   readonly #stay = stay();
+  readonly #user: User;
+  #formerUser: string | undefined;
+  #inherited: [raw: Bytes, wall: number] | undefined; // for `disown`
   #runtime = "";
   #turn: number;
   #raw: Bytes | undefined; // what is to be stored while nothing was stepped since: before there is a runtime, and at rest
@@ -63,7 +68,7 @@ export class LastAct {
    * Opens the saved state of a runtime. Where storage fails it warns once, and nothing is saved from then on. Rejects with
    * `bad-option` where the storage APIs do not exist, and with `superseded` if another page has the runtime.
    */
-  static async restore({ id, stable }: { id: string; stable: boolean }, warn: (warning: Warning) => void): Promise<LastAct | undefined> {
+  static async restore({ id, stable }: { id: string; stable: boolean }, user: User, warn: (warning: Warning) => void): Promise<LastAct | undefined> {
     const locks = globalThis.navigator?.locks;
     if (!("indexedDB" in globalThis) || !locks) {
       throw new HyrouteError("bad-option", "keep needs IndexedDB and Web Locks, which exist only in browsers, on HTTPS or localhost");
@@ -95,16 +100,26 @@ export class LastAct {
     const { mark, state, tooLarge } = await storage.open();
     if (tooLarge) warn({ code: "session-not-kept", text: "keep: the previous page's pending messages exceeded the localStorage quota and were not saved" });
     try {
-      self = new LastAct(storage, release, mark, state);
+      self = new LastAct(storage, release, user, mark, state);
     } catch (cause) {
       storage.giveUp(cause);
-      self = new LastAct(storage, release, mark, undefined);
+      self = new LastAct(storage, release, user, mark, undefined);
     }
+    // Users share a key only if the application gives them the same seed.
+    if (user.excludes(self.#formerUser)) {
+      if (self.restored.length > 0) {
+        warn({ code: "session-not-kept", text: "keep is off, because another user of this seed has pending messages" });
+        self.close();
+        return undefined;
+      }
+      self.forget();
+    } else if (user.mark === undefined) user.resume(self.#formerUser);
     if (lost) self.#lose();
     return self;
   }
 
-  private constructor(storage: StateStore, release: () => void, last: Mark | undefined, bytes: Bytes | undefined) {
+  private constructor(storage: StateStore, release: () => void, user: User, last: Mark | undefined, bytes: Bytes | undefined) {
+    this.#user = user;
     this.#storage = storage;
     this.#release = release;
     this.#turn = last?.turn ?? 0;
@@ -114,6 +129,8 @@ export class LastAct {
     this.#rawWall = last.wall;
     const [index, body] = split(bytes);
     this.#runtime = index.runtime;
+    this.#formerUser = index.user;
+    this.#inherited = [bytes, last.wall];
     const snapshot = body(index.snapshot);
     const posted = new Map(index.posted.map((p) => [p.msg, restorePosted(p, p.size === undefined ? undefined : body(p.size), this.restored)]));
     this.former = { now: index.now + Math.max(0, Date.now() - last.wall), snapshot, early: index.early, next: index.next, nextId: index.nextId, posted };
@@ -146,8 +163,7 @@ export class LastAct {
       posted.reject(cause);
       this.former?.posted.delete(msg);
     }
-    this.former = undefined;
-    this.#raw = undefined;
+    this.former = this.#raw = this.#inherited = undefined;
   }
 
   /** Begins a turn: from now on the stored state is not used again. To be waited for before the first step. */
@@ -211,6 +227,13 @@ export class LastAct {
     for (const [msg, posted] of this.#outbox.state().posted) if (msg < this.former.next) posted.reject(closed);
   }
 
+  /** The former life was another user's. No socket was open since, so its state is still true, and is stored again. */
+  disown(): void {
+    if (!this.#inherited) return;
+    [this.#raw, this.#rawWall] = this.#inherited;
+    this.#store();
+  }
+
   #store(): void {
     this.#resting = true;
     this.#loop.pause(); // a machine that comes yet takes no step
@@ -254,7 +277,7 @@ export class LastAct {
   #join(now: number, snapshot: Bytes, early: Event[]): Bytes {
     const { posted, next, nextId } = this.#outbox.state();
     const index: Index = {
-      runtime: this.#runtime, now, next, nextId, snapshot: snapshot.length, early,
+      runtime: this.#runtime, user: this.#user.mark, now, next, nextId, snapshot: snapshot.length, early,
       posted: [...posted].map(([msg, { from, to, id, path, settled, content, size }]) => ({ msg, from, to, id, path, settled, size: content && size })),
     };
     const text = utf8(JSON.stringify(index));

@@ -36,7 +36,10 @@ export class PrivateFiles implements PartialFiles<StoredFile> {
     this.#root = root;
   }
 
-  async open(name: string, temporary: boolean): Promise<PartialFile<StoredFile> | undefined> {
+  async open(key: string, temporary: boolean, owner?: string): Promise<PartialFile<StoredFile> | undefined> {
+    // A file without an owner passes to any user. stored(0.9.0)
+    const unowned = !owner || (await this.#root.getDirectoryHandle(key).catch(() => undefined));
+    const name = unowned ? key : `${key}-${owner}`;
     const unlock = await lock(name);
     if (!unlock) return undefined;
     try {

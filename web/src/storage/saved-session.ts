@@ -62,6 +62,8 @@ export interface SavedSession {
   save(): void;
   /** The runtime is closed right after `connect`. */
   handOver?(): void;
+  /** The previous run was another user's. Leaves its state as it was found. */
+  disown?(): void;
   close(): void;
 }
 

@@ -54,7 +54,7 @@ export class FirstStub {
   #early: Json[] = [];
   observer: Pick<NodeStubOptions, "accepted" | "revoked" | "permitted"> | undefined;
 
-  constructor(options: Pick<NodeStubOptions, "url" | "WebSocket" | "opening" | "warn" | "token">) {
+  constructor(options: Pick<NodeStubOptions, "url" | "WebSocket" | "opening" | "warn" | "token" | "owner">) {
     this.stub = new NodeStub({
       ...options,
       home: true,

@@ -1,10 +1,12 @@
 import { startTimer, type Timer, waitAtMost } from "../base/async.ts";
 import { HyrouteError, messageOf, type Warning } from "../base/errors.ts";
 import { answerCode, answerText, type Json, readUser } from "../base/json.ts";
+import { User } from "../base/user.ts";
 
 const minRefreshDelay = 250;
 const maxRetryDelay = 30_000;
 const renewalLimit = 10_000;
+const firstTokenLimit = 5000;
 
 /** A login token, or a function that returns a current one. */
 export type Token = string | (() => string | Promise<string>);
@@ -21,9 +23,13 @@ export function tokenSource(token: Token | undefined, freshToken?: Exclude<Token
 export class Login {
   /** The user that the node verified. */
   user: string | undefined;
+  /** The user whose tokens alone are used. */
+  readonly owner: User;
   readonly #token: TokenSource | undefined;
   readonly #warn: (warning: Warning) => void;
   #timer: Timer | undefined;
+  // The token that `identify` has asked for, until the first connection attempt takes it or ends.
+  #first: Promise<string | undefined> | undefined;
   #expires = 0;
   #submit: ((token: string) => void) | undefined;
   #warnedIgnored = false;
@@ -32,7 +38,8 @@ export class Login {
   #asked = 0;
   #submitted = 0;
 
-  constructor(token: TokenSource | undefined, warn: (warning: Warning) => void) {
+  constructor(token: TokenSource | undefined, warn: (warning: Warning) => void, owner = new User(token)) {
+    this.owner = owner;
     this.#token = token;
     this.#warn = warn;
   }
@@ -42,14 +49,27 @@ export class Login {
     return typeof this.#token === "function";
   }
 
+  /** Resolves when the owner is known, or when the token function has failed or is slow. */
+  async identify(): Promise<User> {
+    if (this.owner.mark === undefined) {
+      this.#first ??= this.token();
+      await waitAtMost(firstTokenLimit, this.#first);
+    }
+    return this.owner;
+  }
+
   /** Rejects with `unauthorized`. */
   async token(...fresh: [true?]): Promise<string | undefined> {
-    const source = this.#token;
+    const [source, first] = [this.#token, this.#first];
+    this.#first = undefined;
+    if (first) return first;
     if (typeof source !== "function") return source?.trim();
     try {
       const token = await source(...fresh);
-      if (typeof token === "string" && token.trim()) return token.trim();
-      throw new TypeError(`expected a non-empty string, got ${typeof token}`);
+      if (typeof token !== "string" || !token.trim())
+        throw new TypeError(`expected a non-empty string, got ${typeof token}`);
+      this.owner.check(token);
+      return token.trim();
     } catch (cause) {
       const text = `the token function failed: ${messageOf(cause)}`;
       throw new HyrouteError("unauthorized", text, { cause, reason: "no-token" });
@@ -77,7 +97,8 @@ export class Login {
       this.#warn({ code: "token", text: `the node refused the new token: ${answerText(answer)}` });
       return;
     }
-    const { user, tokenExpires } = answer.body ?? {};
+    const { user, userClaim = "sub", tokenExpires } = answer.body ?? {};
+    this.owner.identifyBy(String(userClaim));
     this.user = readUser(user);
     clearTimeout(this.#timer);
     if (!this.renewable || typeof tokenExpires !== "number") return;
@@ -87,7 +108,7 @@ export class Login {
 
   /** The connection ended. */
   closed(): void {
-    this.#submit = undefined;
+    this.#submit = this.#first = undefined;
     this.#release();
     clearTimeout(this.#timer);
   }

@@ -40,7 +40,9 @@ export class Privacy {
 
   /** Whether frames to and from a runtime must be encrypted. */
   isStrict(peer: string): boolean {
-    return !this.mode || this.mode === "require" || (this.#pinnedIds.size > 0 && this.#pinnedIds.has(lastSegment(peer)));
+    return (
+      !this.mode || this.mode === "require" || (this.#pinnedIds.size > 0 && this.#pinnedIds.has(lastSegment(peer)))
+    );
   }
 
   /** Whether a runtime may own an address. `self` is this runtime's URL. */

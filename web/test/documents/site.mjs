@@ -130,7 +130,7 @@ export class Site {
     const runtime = await version.connect(`ws://${router?.address ?? `127.0.0.1:${this.#port}`}/ws`, {
       module: version.module,
       token: refusals > 0 ? nextToken : token,
-      encryption: encrypted ? undefined : "off",
+      encryption: encrypted ? "prefer" : "off",
       warning: () => undefined,
     });
     this.#runtimes.set(runtime, version);

@@ -12,25 +12,27 @@ const onlyAnn = {
 };
 const blocked = { code: "refused", message: /policy/ };
 
-test("a publish address warns once where it looks like a path, and refuses unanswerable requests", async (t) => {
-  const warned = [];
-  const warning = ({ code, text }) => warned.push(`${code} ${text.split(" ")[0]}`);
+test("the paths status, changes and children of a name are its owner's alone", async (t) => {
+  const warning = ({ text }) => assert.fail(text);
   const owner = await node.join(t, { name: "files", warning });
-  const other = await node.join(t, { warning });
-  const status = `${owner.address}/status`;
-  const child = `${owner.address}/children/a.jpg`;
-  const changes = collect();
-  await owner.register(status, (message) => message.reply("fine")).ready;
-  await other.register(`${owner.address}/changes`, changes.add).ready;
-  await owner.send(`${owner.address}/changes`, "deliberate");
-  await changes;
-  await other.send(child, 1);
-  await other.send(child, 2);
+  const [other, spy] = [await node.join(t, { warning }), await node.join(t, { warning() {} })];
+  await owner.register("files/*", (message) => message.reply(message.encrypted)).ready;
+  for (const path of ["status", "changes", "children", "children/a.jpg"]) {
+    const address = `${owner.address}/${path}`;
+    await assert.rejects(spy.register(address, () => assert.fail("overheard")).ready, { code: "name-taken" });
+    assert.equal((await other.request(address, 1)).value, true);
+  }
+  await assert.rejects(other.send(`${owner.address}/registration`, 1), { code: "unsupported-address" });
+});
 
+test("a data object's publish address refuses unanswerable requests, and is not encrypted", async (t) => {
+  const [owner, other] = [await node.join(t), await node.join(t)];
+  const status = "comm://localhost/board/status";
+  await owner.register("comm://localhost/board").ready;
+  await owner.register(status, (message) => message.reply(message.encrypted)).ready;
   await assert.rejects(other.request(status, 1), { code: "unsupported-address", message: /publish address/ });
-  assert.equal((await other.request(status, 1, { type: "read" })).value, "fine");
-  assert.equal((await owner.request(status, 1)).value, "fine");
-  assert.deepEqual(warned, [`publish-address ${status}`, `publish-address ${child}`]);
+  assert.equal((await other.request(status, 1, { type: "read" })).value, false);
+  assert.equal((await owner.request(status, 1)).value, false);
 });
 
 test("the registry can be read, and its notices outlast a lookup of the same name", async (t) => {

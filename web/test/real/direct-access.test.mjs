@@ -64,7 +64,7 @@ async function setUp(t) {
     for (let path; path !== "direct";) ({ path } = await globalThis.me.send("hyperty://localhost/ann", "hello"));
   });
   // The node answers in order, so Ann has Bob's permit after this.
-  await ann.evaluate(() => globalThis.me.register("hyperty://localhost/ann/changes").ready);
+  await ann.evaluate(() => globalThis.me.register("comm://localhost/ann/changes").ready);
   router.up = false;
   router.cut();
   const restart = async () => {

@@ -18,7 +18,7 @@ import { serve } from "./serve.mjs";
 import { files } from "./stage.mjs";
 import { webkit } from "./webkit.mjs";
 
-const node = sharedNode(["--origins", "localhost:*,plain.test:*"]);
+const node = sharedNode(["--allow-unsigned", "--origins", "localhost:*,plain.test:*"]);
 const marker = "marked plaintext";
 const echo = (me) => me.on("message", (m) => m.wantsReply && m.reply([m.value, m.encrypted, m.fingerprint ?? null]));
 
@@ -57,7 +57,7 @@ test("close tells the node even if a key is never made", async (t) => {
 });
 
 test("each pair of modes encrypts, falls back or refuses", async (t) => {
-  const modes = ["prefer", "require", "off"];
+  const modes = [undefined, "prefer", "require", "off"];
   for (const [ours, theirs] of modes.flatMap((mode) => modes.map((other) => [mode, other]))) {
     const sockets = [recording(), recording()];
     const sender = await node.join(t, { encryption: ours, WebSocket: sockets[0] });
@@ -65,7 +65,7 @@ test("each pair of modes encrypts, falls back or refuses", async (t) => {
     echo(receiver);
     const answer = sender.request(receiver.address, marker);
     const encrypted = ours !== "off" && theirs !== "off";
-    if (!encrypted && [ours, theirs].includes("require")) {
+    if (!encrypted && [ours, theirs].some((mode) => !mode || mode === "require")) {
       await assert.rejects(answer, { code: "not-encrypted" });
       assert.ok(ours === "off" || !leaked(...sockets));
       continue;
@@ -88,17 +88,52 @@ test("a name needs no lookup of its prekey, and a bare ID one", async (t) => {
   }
 });
 
-test("a node that withholds prekeys downgrades prefer, but neither require nor a pin", async (t) => {
+test("a node that withholds prekeys downgrades prefer, but not the default, require or a pin", async (t) => {
   const receiver = await node.join(t, { name: "withheld", encryption: "off" });
   echo(receiver);
   const pins = { withheld: receiver.fingerprint };
   const WebSocket = recording();
-  for (const options of [{ encryption: "require" }, { pins }]) {
+  for (const options of [{}, { encryption: "require" }, { encryption: "prefer", pins }]) {
     const me = await node.join(t, { ...options, WebSocket });
     await assert.rejects(me.send(receiver.address, marker), { code: "not-encrypted", maybe: false });
   }
   assert.ok(!leaked(WebSocket));
-  assert.equal((await (await node.join(t, { WebSocket })).request(receiver.address, marker)).encrypted, false);
+  const lenient = await node.join(t, { encryption: "prefer", WebSocket });
+  assert.equal((await lenient.request(receiver.address, marker)).encrypted, false);
+});
+
+test("a node that says that a key's runtime has no sessions gets no plain JSON", async (t) => {
+  const receiver = await node.join(t);
+  const entry = { code: 200, value: { runtime: receiver.url, status: "live", sessions: 0 } };
+  // It denies that the runtime is there, so that the registry is asked.
+  const lie = (text) => {
+    const json = JSON.parse(text);
+    if (json.body?.peer === receiver.url) json.body = { code: 404, peer: receiver.url };
+    else if (json.body?.value?.runtime === receiver.url) json.body = entry;
+    return JSON.stringify(json);
+  };
+  const WebSocket = recording(lie);
+  const me = await node.join(t, { WebSocket });
+  await assert.rejects(me.send(receiver.address, marker, { deadline: 1000 }));
+  await assert.rejects(me.send(receiver.address, marker, { deadline: 1000 }), { code: "not-encrypted" });
+  assert.ok(!leaked(WebSocket));
+});
+
+test("by default, a client without a key still gets plain JSON at its runtime's URL", async (t) => {
+  const url = "runtime://localhost/keyless";
+  const [opened, got] = [collect(), collect(2)];
+  const socket = new WebSocket(node.url);
+  t.after(() => socket.close());
+  socket.on("open", () => socket.send(JSON.stringify({ id: 1, type: "open", from: url, to: "mn:/session" })));
+  socket.on("message", (data) => {
+    const { type, body } = JSON.parse(data);
+    if (type === "response") opened.add(body.code);
+    else if (type === "event") got.add(body.value);
+  });
+  assert.deepEqual(await opened, [200]);
+  assert.equal((await (await node.join(t)).send(url, "from JavaScript")).outcome, "taken");
+  await promisify(execFile)(`${root}bin/hyroute`, ["send", url, "from Go", "--node", node.url]);
+  assert.deepEqual(await got, ["from JavaScript", "from Go"]);
 });
 
 test("a pinned name is neither written to nor heard from when another runtime has it", async (t) => {
@@ -116,7 +151,7 @@ test("require sends and accepts no plain JSON", async (t) => {
   const [warned, WebSocket] = [collect(), recording()];
   const me = await node.join(t, { encryption: "require", WebSocket, warning: ({ code }) => warned.add(code) });
   const other = await node.join(t);
-  const changes = `${other.address}/changes`;
+  const changes = "comm://localhost/board/changes";
   await assert.rejects(me.send(changes, marker), { code: "not-encrypted" });
   assert.ok(!leaked(WebSocket));
   await me.register(changes, () => assert.fail("delivered")).ready;
@@ -127,7 +162,7 @@ test("require sends and accepts no plain JSON", async (t) => {
 test("a stored runtime resumes under new keys and new options", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "hyroute-encryption-"));
   t.after(() => rmSync(directory, { recursive: true }));
-  const peer = await node.join(t, { name: "stays" });
+  const peer = await node.join(t, { name: "stays", encryption: "prefer" });
   echo(peer);
   for (const encryption of ["prefer", "prefer", "off", "require"]) {
     const me = await node.join(t, { store: fileStore(directory), encryption });

@@ -36,12 +36,6 @@ test("an empty name means the default, as in Go", async (t) => {
   assert.match((await node.join(t, { name: "" })).address, /^hyperty:\/\/localhost\/\w{32}$/);
 });
 
-test("a misspelt option is reported", async (t) => {
-  const { mock } = t.mock.method(console, "warn", () => {});
-  await node.join(t, { tokn: "x" });
-  assert.match(mock.calls[0].arguments[0], /unknown options: tokn$/);
-});
-
 test("errors name the remedy", async (t) => {
   const me = await node.join(t, { name: "taken" });
   await assert.rejects(connect(node.url, "alice"), { code: "bad-option", message: /name: "alice"/ });

@@ -52,7 +52,7 @@ describe("the socket to the node", { concurrency: true, timeout: 60_000 }, () =>
     const router = await routerToNode(t);
     const [alice, bob] = await Promise.all([router.join(), node.join(t, { name: "publisher" })]);
     const got = collect();
-    const changes = alice.register(`${bob.address}/changes`, ({ value }) => got.add(value.length));
+    const changes = alice.register("comm://localhost/publisher/changes", ({ value }) => got.add(value.length));
     bob.on("message", () => {});
     await changes.ready;
     router.downlink.rate = 100_000;

@@ -82,7 +82,7 @@ test("a mistake is named", async (t) => {
   await assert.rejects(startNode({ config: { limitz: {} } }), /limitz/);
   await assert.rejects(startNode({ config: "missing.yaml" }), /missing.yaml/);
   await assert.rejects(startNode({ flags: ["--nonsense"] }), /unknown flag: --nonsense/);
-  await assert.rejects(startNode({ dataDir: "data" }), /unknown option "dataDir"/);
+  await assert.rejects(startNode({ dataDir: "data" }), { code: "bad-option", message: /unknown option "dataDir"/ });
   await assert.rejects(startNode({ flags: "--api" }), /flags must be an array/);
   await assert.rejects(startNode({ data: true, flags: ["--data=other"] }), /not both/);
   const node = await startNode({ data: true });

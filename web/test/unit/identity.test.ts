@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { base32, base64url, fromBase64url, fromHex, utf8 } from "../../src/base/bytes.ts";
 import { scheme as plain } from "../../src/base/ed25519.ts";
+import { User } from "../../src/base/user.ts";
 import { claimKey } from "../../src/storage/keystore.ts";
 import { HyrouteError } from "../../src/base/errors.ts";
 import { Identity } from "../../src/base/identity.ts";
@@ -18,7 +19,7 @@ interface Vectors {
 }
 
 const vectors = JSON.parse(readFileSync(new URL("../../../identity/testdata/vectors.json", import.meta.url), "utf8")) as Vectors;
-const claim = () => claimKey(() => {}, () => {});
+const claim = () => claimKey(() => {}, () => {}, async () => new User(undefined), false);
 const load = (seed: string) => Identity.load(fromHex(seed)!, claim);
 
 test("keys, opens and signals agree with the shared vectors", async () => {

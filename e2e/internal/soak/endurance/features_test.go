@@ -68,7 +68,8 @@ func (r *round) address() {
 	check(named.Ready(r.ctx))
 	must(r.partner.Request(r.ctx, named.Address(), r.name))
 
-	changes := must(r.partner.Register(named.Address()+"/changes", func(m *host.Message) { r.arrived(m.Text()) }))
+	published := "comm://" + r.partner.Domain() + "/backend-" + r.name + "/changes"
+	changes := must(r.partner.Register(published, func(m *host.Message) { r.arrived(m.Text()) }))
 	defer changes.Close()
 	check(changes.Ready(r.ctx))
 	r.deliver(func(text string) error {

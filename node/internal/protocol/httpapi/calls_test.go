@@ -139,7 +139,8 @@ func TestAReceiverThatDoesNotTakeTheMessage(t *testing.T) {
 		s.call("POST request/destinations/rooms", "x").is(400, "unsupported-address")
 		s.call("POST send/queue:///a", "x").is(400)
 		s.call("POST send/runtime://localhost/a/p2p", "x").is(400, "unsupported-address")
-		s.call("POST send/nobody/changes", "x").is(202, `{"delivered":false}`)
+		s.call("POST send/nobody/registration", "x").is(400, "unsupported-address")
+		s.call("POST send/comm://localhost/nobody/changes", "x").is(202, `{"delivered":false}`)
 
 		s.connect(host.Options{Name: "deaf"})
 		s.call("POST send/deaf", "x").is(504).after(10 * time.Second)
@@ -177,6 +178,14 @@ func TestRequestsWithOneTokenRunSideBySide(t *testing.T) {
 		calls.Go(func() { equal(t, s.call("POST request/worker"+patient, body).is(200).body, body) })
 	}
 	calls.Wait()
+}
+
+func TestWhatTheNodeHasReadIsNotCalledEncrypted(t *testing.T) {
+	t.Parallel()
+	s := start(t, server.Config{})
+	alice := s.connect(host.Options{Name: "alice", Listener: func(m *host.Message) { m.Reply(m.Encrypted) }})
+	s.call("POST request/alice"+patient, "x").is(200, "false")
+	equal(t, must(s.connect(host.Options{}).Request(s.context(), alice.Address(), "x")).Text(), "true")
 }
 
 func TestAMessageBackToTheCallerFails(t *testing.T) {

@@ -130,7 +130,7 @@ func queue(r *run) sendFunc {
 }
 
 func publishAddress(r *run) sendFunc {
-	address := r.sender.Address() + "/changes"
+	const address = "comm://localhost/board/changes"
 	_, err := r.receiver.Register(address, func(m *host.Message) { r.receive(m.Text()) })
 	testbed.Check(r.t, err)
 	return func(text string) error { return r.sender.Send(r.t.Context(), address, text) }

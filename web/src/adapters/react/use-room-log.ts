@@ -1,6 +1,7 @@
 import { useCallback, useEffect, useState, useSyncExternalStore } from "react";
 import { HyrouteError } from "../../base/errors.ts";
 import type { Untyped } from "../../base/message.ts";
+import { type OptionNames, optionsError } from "../../base/option-names.ts";
 import type { Room, RoomLog, RoomLogEntry } from "../../index.ts";
 import type { LogPage } from "../log-page.ts";
 import { EntryList, emptyList, type ListState } from "./entry-list.ts";
@@ -35,6 +36,7 @@ export interface UseRoomLogResult<Entry = Untyped> {
   erase(id: string): Promise<boolean>;
 }
 
+const logOptions: OptionNames<UseRoomLogOptions> = { last: true, preloaded: true };
 // A membership opens its log once, however many components mount.
 const logs = new WeakMap<Room, Promise<RoomLog>>();
 
@@ -85,7 +87,7 @@ export function useRoomLog(room: Room | null | undefined, options: UseRoomLogOpt
   const { hasOlder, gaps, loaded, ...live } = useSyncExternalStore(list.subscribe, read, read);
   const preloaded = usePreloadedEntries(options.preloaded, last, loaded || !!live.error);
   const entries = preloaded.entries ?? live.entries;
-  const error = live.error ?? preloaded.error;
+  const error = optionsError("useRoomLog", options, logOptions) ?? live.error ?? preloaded.error;
   const open = useCallback(() => logOf(latest.current.room, latest.current.last), [latest]);
   const loadOlder = useCallback(async () => {
     const { list, last } = latest.current;

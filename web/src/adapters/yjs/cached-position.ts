@@ -1,6 +1,7 @@
 import { type Timer, waitAtMost } from "../../base/async.ts";
 import { badOption } from "../../base/options.ts";
 import { LogState } from "./log-state.ts";
+import type { Ownership } from "./ownership.ts";
 import { preloadedState } from "./preloaded.ts";
 import type { Unsaved } from "./unsaved.ts";
 
@@ -35,10 +36,12 @@ export class CachedPosition {
   readonly #key: string;
   readonly #unsaved: Unsaved;
   readonly #cache: DocumentCache | undefined;
+  readonly #ownership: Ownership;
   #written: string | undefined;
   #timer: Timer | undefined;
 
-  constructor(room: string, unsaved: Unsaved, cache: DocumentCache | undefined) {
+  constructor(room: string, unsaved: Unsaved, cache: DocumentCache | undefined, ownership: Ownership) {
+    this.#ownership = ownership;
     this.#key = `hyroute ${room}`;
     this.#unsaved = unsaved;
     this.#cache = cache;
@@ -66,10 +69,11 @@ export class CachedPosition {
   async #read(cache: DocumentCache): Promise<unknown> {
     let text: unknown;
     const load = async (): Promise<void> => {
-      [text] = await Promise.all([cache.get(this.#key), cache.whenSynced]);
+      [text] = await Promise.all([cache.get(this.#key), cache.whenSynced, this.#ownership.load()]);
     };
     const warn = (cause: unknown): void => console.warn("hyroute: cannot read a document's cache", cause);
     await waitAtMost(longestLoad, load().catch(warn));
+    this.#ownership.claimCache();
     return text;
   }
 

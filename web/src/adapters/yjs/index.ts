@@ -9,6 +9,7 @@ import type { Doc } from "yjs";
 import { deferred, inMicrotask } from "../../base/async.ts";
 import { HyrouteError, messageOf } from "../../base/errors.ts";
 import { markRaw } from "../../base/frameworks.ts";
+import { checkOptions, type OptionNames } from "../../base/option-names.ts";
 import { badOption } from "../../base/options.ts";
 import type { Member, Room, Runtime } from "../../index.ts";
 import { CachedPosition, checkCache, type DocumentCache } from "./cached-position.ts";
@@ -16,6 +17,7 @@ import { isolateCallbacks } from "./callbacks.ts";
 import { Changes } from "./changes.ts";
 import { type Handler, Handlers, type ProviderEvents, type ProviderStatus, tellDocument } from "./events.ts";
 import { libraryOf, offUnmergeable, onUnmergeable } from "./library.ts";
+import { Ownership } from "./ownership.ts";
 import { preloadDocument, preloadedContents } from "./preloaded.ts";
 import { RemoteStates } from "./remote-states.ts";
 import { changeSecret } from "./secret-change.ts";
@@ -40,6 +42,16 @@ export interface ProviderOptions {
   /** Keeps the document in the room's log on the node, so that it outlasts its members. Default false. */
   store?: boolean;
 }
+
+const providerOptions: OptionNames<ProviderOptions> = {
+  awareness: true,
+  cache: true,
+  connect: true,
+  directLimit: true,
+  initialContent: true,
+  secret: true,
+  store: true,
+};
 
 export type { LogPage } from "../log-page.ts";
 /** For hyroute/yjs/react. @internal */
@@ -81,6 +93,7 @@ export class HyrouteProvider {
   readonly #changes: Changes;
   readonly #unsaved: Unsaved | undefined;
   readonly #position: CachedPosition | undefined;
+  readonly #ownership: Ownership;
   readonly #join: (signal: AbortSignal) => Promise<Room>;
   readonly #ownsAwareness: boolean;
   readonly #handlers = new Handlers();
@@ -109,10 +122,8 @@ export class HyrouteProvider {
     if (typeof runtime?.join !== "function") throw badOption("runtime", "the awaited result of connect()", runtime);
     if (typeof name !== "string" || !name) throw badOption("name", "a non-empty string", name);
     if (typeof doc?.transact !== "function") throw badOption("doc", "a Y.Doc", doc);
-    const { awareness, cache, connect = true, directLimit, initialContent, secret, store = false, ...rest } = options;
-    const [unknown] = Object.keys(rest);
-    if (unknown)
-      throw badOption("an option", "awareness, cache, connect, directLimit, initialContent, secret or store", unknown);
+    checkOptions("HyrouteProvider", options, providerOptions);
+    const { awareness, cache, connect = true, directLimit, initialContent, secret, store = false } = options;
     if (typeof store !== "boolean") throw badOption("store", "true or false", store);
     if (!store && preloadedContents(doc)) throw badOption("store", "true for a preloaded document", store);
     if (initialContent !== undefined && (typeof initialContent !== "function" || !store))
@@ -128,7 +139,8 @@ export class HyrouteProvider {
     this.#name = `${name}.yjs`;
     this.#changes = new Changes(doc, this, (number) => this.#announceChanges(number));
     this.#unsaved = store ? new Unsaved(doc, this, this.#changes) : undefined;
-    this.#position = this.#unsaved && new CachedPosition(this.#name, this.#unsaved, cache);
+    this.#ownership = new Ownership(runtime._user, cache);
+    this.#position = this.#unsaved && new CachedPosition(this.#name, this.#unsaved, cache, this.#ownership);
     this.#announcedSaved = this.saved;
     this.#secret = secret;
     this.#initialContent = initialContent;
@@ -347,6 +359,13 @@ export class HyrouteProvider {
   #attach(room: Room, signal: AbortSignal): void {
     if (room.status === "closed") {
       this.#end();
+      return;
+    }
+    try {
+      this.#ownership.claim(this.doc, this.#changes);
+    } catch (error) {
+      void room.leave();
+      this.#end(error as HyrouteError);
       return;
     }
     const progress = { changes: this.#changes, unsaved: this.#unsaved };

@@ -61,7 +61,7 @@ export function readJob(bytes: Uint8Array): Job {
 export function toDelivered(job: Job, value: unknown = readValue(job)): Delivered {
   const { delivery: _delivery, epoch: _epoch, follows: _follows, text: _text, ...withoutNumbers } = job;
   const { receipt: _receipt, leaseEnd: _leaseEnd, revision: _revision, ...withoutMarks } = withoutNumbers;
-  const { position: _position, ...properties } = withoutMarks;
+  const { position: _position, place: _place, ...properties } = withoutMarks;
   const { headers = [], types, messagePriority, expires: _expires, retains: _retains, ...rest } = properties;
   const first = new Map<string, string>();
   const typed: [string, PropertyValue][] = [];

@@ -1,8 +1,8 @@
 // Checks what an application passes to a room.
 import { utf8 } from "../../base/bytes.ts";
 import { HyrouteError } from "../../base/errors.ts";
+import { checkOptions, type OptionNames } from "../../base/option-names.ts";
 import { badOption, duration } from "../../base/options.ts";
-import { warnIfUnknown } from "../../base/unknown-names.ts";
 import { encodeValue, formBytes, formCbor } from "../../base/value.ts";
 import type { Delivery } from "./log.ts";
 import type { JoinOptions, RoomSendOptions } from "./types.ts";
@@ -15,6 +15,7 @@ const maxStateDepth = 127;
 const defaultDirectLimit = 16;
 // A runtime has no more direct connections than this.
 const minTimeout = 1000;
+const sendOptions: OptionNames<RoomSendOptions> = { latest: true, unordered: true };
 const recipientKeys = ["id", "to", "target", "except"];
 
 export function checkName(name: string): void {
@@ -45,7 +46,7 @@ export function deliveryOf(to: number, options: RoomSendOptions): Delivery {
   // Other libraries take recipients here. Ignoring them would show a private message to the whole room.
   if (typeof options !== "object" || Array.isArray(options) || recipientKeys.some((key) => key in options))
     throw badOption("options", "{ latest }; for one recipient, call send(member, value)", options);
-  for (const name in options) warnIfUnknown("room send option", name, ["latest", "unordered"]);
+  checkOptions("a room's send", options, sendOptions);
   const { latest = false, unordered = false } = options;
   if (unordered && !latest) throw badOption("latest", "set for an unordered value", options.latest);
   if (typeof latest === "boolean") return { to, key: latest ? "latest" : "", unordered };

@@ -1,6 +1,7 @@
 import { onAbort } from "../../base/async.ts";
 import { type Bytes, readBlob } from "../../base/bytes.ts";
 import { HyrouteError, messageOf } from "../../base/errors.ts";
+import { checkOptions, type OptionNames } from "../../base/option-names.ts";
 import { badOption } from "../../base/options.ts";
 import { checkObservers, type Link } from "./link.ts";
 import type { ReceiveBuffer } from "./receive-buffer.ts";
@@ -9,9 +10,10 @@ import type { AcceptOptions, IncomingStream } from "./types.ts";
 
 // Browsers keep Blobs outside the page's heap, and large ones on disk.
 const piecesPerBlob = 64;
+const acceptOptions: OptionNames<AcceptOptions> = { progress: true, signal: true };
 
 /** The application's side of an offered stream. A plain object, so that it works through the proxies of UI stores. */
-export function incomingStream(link: Link, buffer: ReceiveBuffer, user: string | undefined): IncomingStream {
+export function incomingStream(link: Link, buffer: ReceiveBuffer, user?: string, receiver?: string): IncomingStream {
   const { signal, route } = link;
   const { name = "", type = "", size, metadata } = route.offer;
   let accepted = false;
@@ -19,8 +21,7 @@ export function incomingStream(link: Link, buffer: ReceiveBuffer, user: string |
 
   function accept(options: AcceptOptions = {}): void {
     checkObservers(options);
-    const unknown = Object.keys(options).find((key) => key !== "progress" && key !== "signal");
-    if (unknown) throw badOption("an option for receiving a stream", "progress or signal", unknown);
+    checkOptions("receiving a stream", options, acceptOptions);
     if (accepted) throw new HyrouteError("bad-option", `the stream from ${route.remote} was already accepted`);
     accepted = true;
     link.observe(options);
@@ -78,7 +79,7 @@ export function incomingStream(link: Link, buffer: ReceiveBuffer, user: string |
       const started = new Saver(link, buffer, files);
       saver = started;
       link.progress(0);
-      return started.run(user);
+      return started.run(user, receiver);
     },
     async blob(options) {
       const blobs: Blob[] = [];

@@ -31,7 +31,7 @@ export class Saver<Result> {
   }
 
   /** Settles only when the partial file is closed, so that the next offer finds all of it. */
-  async run(user: string | undefined): Promise<Result> {
+  async run(user: string | undefined, receiver: string | undefined): Promise<Result> {
     const link = this.#link;
     const { resumable, size = 0 } = link.route.offer;
     const temporary = !resumable || size <= blockSize;
@@ -41,7 +41,8 @@ export class Saver<Result> {
     try {
       if (link.ended) throw link.signal.reason;
       const key = temporary ? hex(crypto.getRandomValues(new Uint8Array(16))) : await this.#key(size, user);
-      for (let copy = 0; !file; copy++) file = await this.#open(`${key}-${copy}`, temporary);
+      const owner = receiver && hex(await digest(utf8(receiver))).slice(0, 16);
+      for (let copy = 0; !file; copy++) file = await this.#open(`${key}-${copy}`, temporary, owner);
       if (!(await file.hasRoomFor(size - file.size))) {
         const text = `${size - file.size} more bytes do not fit: no space left on device`;
         keep &&= file.size > 0;
@@ -72,7 +73,7 @@ export class Saver<Result> {
   }
 
   /** Takes a file over from a stream whose sender is gone. Resolves with undefined if the file stays in use. */
-  async #open(name: string, temporary: boolean): Promise<PartialFile<Result> | undefined> {
+  async #open(name: string, temporary: boolean, owner?: string): Promise<PartialFile<Result> | undefined> {
     const id = `${this.#files.place}/${name}`;
     for (let writer = writers.get(id); writer; writer = writers.get(id)) {
       if (await writer.link.probe()) return undefined;
@@ -86,7 +87,7 @@ export class Saver<Result> {
       writers.delete(id);
       closed.resolve();
     };
-    const file = await this.#files.open(name, temporary);
+    const file = await this.#files.open(name, temporary, owner);
     if (!file) this.#unregister();
     return file;
   }

@@ -1,6 +1,7 @@
 import { canonical } from "../../base/address.ts";
 import { fromUtf8, utf8 } from "../../base/bytes.ts";
 import { HyrouteError } from "../../base/errors.ts";
+import { checkOptions, type OptionNames } from "../../base/option-names.ts";
 import { badOption, defaultDeadline, duration } from "../../base/options.ts";
 import { report } from "../../base/report.ts";
 import type { Body } from "../../base/value.ts";
@@ -24,7 +25,17 @@ const maxQueuedPackets = 16;
 const maxWindow = 24 << 20;
 const sharedWindow = 64 << 20;
 const maxTimeout = 3_600_000;
-const knownOptions = ["name", "type", "size", "metadata", "progress", "signal", "timeout", "wish", "from"];
+const streamOptions: OptionNames<StreamOptions> = {
+  name: true,
+  type: true,
+  size: true,
+  metadata: true,
+  progress: true,
+  signal: true,
+  timeout: true,
+  wish: true,
+  from: true,
+};
 
 export type StreamHandler = (stream: IncomingStream) => unknown;
 
@@ -48,6 +59,7 @@ export class StreamService implements Layer {
   /** `captured` is `{ metadata }` as it was at the call. */
   send(to: StreamTarget, given: StreamSource, options: StreamOptions, captured: Body): Promise<StreamSent> {
     if (this.#ended) throw this.#ended;
+    checkOptions("sendStream", options, streamOptions);
     checkObservers(options);
     const local = canonical(options.from ?? this.#port.self().address);
     const remote = canonical(Object(to).address ?? to);
@@ -128,7 +140,7 @@ export class StreamService implements Layer {
     }
     const link = this.#open(this.#incoming, key, route);
     const buffer = new ReceiveBuffer(link, () => Math.min(maxWindow, Math.floor(sharedWindow / this.#incoming.size)));
-    const stream = incomingStream(link, buffer, user);
+    const stream = incomingStream(link, buffer, user, this.#port.self().user);
     link.keepAlive();
     for (const handler of handlers) void this.#handle(stream, handler);
     return link;
@@ -154,8 +166,6 @@ export class StreamService implements Layer {
 function offerOf(source: Source, options: StreamOptions, { field, bytes }: Body): Offer {
   const { name = source.name ?? "", type = source.type ?? "", size = source.size, wish } = options;
   const timeout = duration("timeout", options.timeout) ?? defaultDeadline;
-  const unknown = Object.keys(options).find((key) => !knownOptions.includes(key));
-  if (unknown) throw badOption("a stream option", `one of ${knownOptions.join(", ")}`, unknown);
   if (typeof name !== "string") throw badOption("name", "a string", name);
   if (typeof type !== "string") throw badOption("type", "a string", type);
   if (size !== undefined && !isSize(size)) throw badOption("size", "a whole number of bytes", size);
