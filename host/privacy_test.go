@@ -9,9 +9,15 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
+func awaitRefusal(t *testing.T, seen *testbed.Buffer) {
+	t.Helper()
+	testbed.Eventually(t, "the refusal", func() bool { return strings.Contains(seen.String(), `"kind":"refuse"`) })
+}
+
 func TestAStrangerLearnsNoIPAddress(t *testing.T) {
 	stream := func(t *testing.T, ann, bob *Runtime) {
-		if _, err := bob.SendStream(testContext(t), ann.Address(), strings.NewReader("x"), StreamOptions{}); err == nil {
+		_, err := bob.SendStream(testContext(t), ann.Address(), strings.NewReader("x"), StreamOptions{})
+		if err == nil {
 			t.Error("the stream arrived")
 		}
 	}
@@ -34,7 +40,7 @@ func TestAStrangerLearnsNoIPAddress(t *testing.T) {
 			ann, bob := n.connect(t, Options{Key: someKey(t)}), tapped.connect(t, Options{})
 			check(t, ann.Ready(testContext(t)))
 			approach(t, ann, bob)
-			testbed.Eventually(t, "the refusal", func() bool { return strings.Contains(seen.String(), `"kind":"refuse"`) })
+			awaitRefusal(t, seen)
 			if signals := strings.Count(seen.String(), `"from":"`+ann.URL()+`/p2p"`); signals != 1 {
 				t.Errorf("Ann sent %d signals", signals)
 			}
@@ -56,7 +62,7 @@ func TestAStreamThatIsAcceptedLateGoesDirect(t *testing.T) {
 	})
 	ctx := testContext(t)
 	go bob.SendStream(ctx, ann.Address(), strings.NewReader("x"), StreamOptions{})
-	testbed.Eventually(t, "the refusal", func() bool { return strings.Contains(seen.String(), `"kind":"refuse"`) })
+	awaitRefusal(t, seen)
 	close(refused)
 	testbed.Eventually(t, "a direct path", func() bool {
 		explanation, err := bob.Explain(ctx, ann.Address())

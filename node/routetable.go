@@ -29,7 +29,7 @@ type route struct {
 	localPrekey atomic.Pointer[string]       // prekey of the latest socket; set before client
 	gauge       atomic.Pointer[pacing.Gauge] // of the latest socket, at any node; set before client or remote
 	leftAt      atomic.Int64                 // when a socket last ended, in seconds since 1970
-	inNode      atomic.Bool                  // the runtime is a node's service or sends for an HTTP caller; set before its first frame
+	inNode      atomic.Bool                  // a node's service, or the sender of an HTTP caller
 	userChanges atomic.Int32                 // those that are in progress; see separateUsers
 
 	// Guarded by routeTable.mu.

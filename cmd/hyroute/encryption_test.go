@@ -8,7 +8,7 @@ import (
 
 func TestEncryptionFlags(t *testing.T) {
 	node, _ := serve(t)
-	l := start(t, "listen", "--node", node, "--name", "alice", "--relay-only", "--json")
+	l := start(t, "listen", "--node", node, "--name", "alice", "--relay-only", "--json", "--encryption", "prefer")
 	var listening struct{ Fingerprint string }
 	check(t, json.Unmarshal([]byte(l.line(t, "listening")), &listening))
 	send := func(flags ...string) (int, string) {

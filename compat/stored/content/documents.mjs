@@ -66,7 +66,7 @@ export const cachedPosition = {
     await append(site, "cached", "cached");
     const cache = new Map();
     const { provider, encode } = await visit(site, "cached", { cache });
-    await poll(() => cache.size > 0);
+    await poll(() => cache.has("hyroute cached.yjs"));
     site.facts.cached = { copy: encode(), entries: [...cache] };
     provider.destroy();
     await site.closeClients();
