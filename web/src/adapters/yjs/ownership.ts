@@ -2,8 +2,13 @@
 import type { Doc } from "yjs";
 import { HyrouteError } from "../../base/errors.ts";
 import type { User } from "../../base/user.ts";
-import type { DocumentCache } from "./cached-position.ts";
 import type { Changes } from "./changes.ts";
+
+/** The part of a `DocumentCache` that this needs. */
+interface Cache {
+  get(key: string): unknown;
+  set(key: string, value: string): unknown;
+}
 
 const cacheKey = "hyroute user";
 // The provider that has joined last with each document.
@@ -12,12 +17,12 @@ const lastProviders = new WeakMap<Doc, { user: User; changes: Changes }>();
 /** Whose edits a provider's document and cache hold. */
 export class Ownership {
   readonly #user: User | undefined;
-  readonly #cache: DocumentCache | undefined;
+  readonly #cache: Cache | undefined;
   // Undefined until the cache has answered.
   #stored: string | undefined;
 
   /** A test double of a runtime has no `user`. */
-  constructor(user: User | undefined, cache: DocumentCache | undefined) {
+  constructor(user: User | undefined, cache: Cache | undefined) {
     this.#user = user;
     this.#cache = cache;
   }
