@@ -206,7 +206,7 @@ func (ds *deliveries) snapshot(c *snapshot.Codec, o *outbox) {
 		if c.Since(8) && d.counts() {
 			c.Address(&d.listener)
 		}
-		if c.Since(19) {
+		if c.Since(20) {
 			c.Address(&d.peer)
 		}
 		if c.Reading() {

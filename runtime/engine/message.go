@@ -211,7 +211,7 @@ func (m *message) snapshot(c *snapshot.Codec) {
 		c.Uint64(&m.sliding)
 		c.Address(&m.answerFrom)
 	}
-	if c.Since(19) {
+	if c.Since(20) {
 		c.Bool(&m.automatic)
 	}
 }

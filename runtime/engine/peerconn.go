@@ -401,7 +401,7 @@ func (p *peerConn) snapshot(c *snapshot.Codec, o *outbox) {
 	snapshot.Slice(c, &p.ended, c.Uint64)
 	p.backlog.queue.snapshot(c, o, &p.backlog)
 	p.noPath.snapshot(c)
-	if c.Since(19) {
+	if c.Since(20) {
 		c.Bool(&p.trusted)
 		snapshotNumbers(c, &p.held.attempt, &p.held.until)
 	} else {

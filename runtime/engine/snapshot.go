@@ -12,7 +12,7 @@ import (
 // snapshotVersion changes whenever the layout of a snapshot does. Every released version must stay readable, so read
 // and write a new field only if Codec.Since allows it.
 const (
-	snapshotVersion       = 19
+	snapshotVersion       = 20
 	oldestSnapshotVersion = 7
 )
 
