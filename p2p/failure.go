@@ -32,7 +32,8 @@ func (e *evidence) diagnose() *Failure {
 	remote := e.remote.ofKind("srflx", "relay")
 	switch {
 	case e.refused:
-		return failure("refused", false, "the peer has no WebRTC, or its options, policy or limits forbid the connection")
+		return failure("refused", false, "the peer has no WebRTC, has accepted no message from this runtime, "+
+			"or its options, policy or limits forbid the connection")
 	case !e.answered:
 		return failure("no-answer", false, "the peer did not answer; it may be offline or asleep")
 	case e.pathFound:

@@ -30,7 +30,8 @@ func explainCommand() *cobra.Command {
 		Short: "Show how a message to an address would be routed",
 		Long: "Show, step by step, how a message to an address would be routed. Nothing is sent to it.\n" +
 			"With --key, ask the running program that has this key for its current and earlier routes.\n" +
-			"With --connect, try a direct connection to its runtime, and show the result or why it failed.",
+			"With --connect, try a direct connection to its runtime, and show the result or why it failed.\n" +
+			"`hyroute listen` agrees to that; other programs need a peer rule (docs/policy.md).",
 		Example: "  hyroute explain hyperty://localhost/alice\n" +
 			"  hyroute explain hyperty://localhost/alice --key bob.key",
 		Args: argumentCount(1, 1, "an address"),
@@ -111,14 +112,17 @@ func (call *explainCall) run(ctx context.Context, to string, out io.Writer) erro
 // directTimeout is how long --connect waits. The core abandons a connection attempt after 15 s.
 const directTimeout = 20 * time.Second
 
+// directTestPath is where --connect sends its message, below the peer's URL. A runtime connects only with peers whose
+// message it has accepted, so `hyroute listen` listens there.
+const directTestPath = "/direct-test"
+
 // tryDirect attempts a direct connection to peer, and explains the route once the attempt has succeeded, failed or
 // timed out.
 func tryDirect(ctx context.Context, r *host.Runtime, to, peer string) (host.Explanation, error) {
 	trying, stop := context.WithTimeout(ctx, directTimeout)
 	defer stop()
 	events := r.Events(trying)
-	// Any message starts an attempt. No application listens at this address, so the outcome does not matter.
-	r.Post(host.Draft{To: peer + "/explain", Value: ""})
+	r.Post(host.Draft{To: peer + directTestPath, Value: ""}) // any message starts an attempt
 	for e := range events {
 		path, _ := e.(host.PathChanged)
 		if status, _ := e.(host.PeerChanged); path.Path == host.Direct || status.Status == "failed" {

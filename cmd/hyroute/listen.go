@@ -78,6 +78,9 @@ func (l *listener) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if _, err := r.Register(r.URL()+directTestPath, func(*host.Message) {}); err != nil {
+		return errors.Join(err, r.Close(), closeTrace())
+	}
 	l.runtime = r
 	l.failed = make(chan struct{}, 1)
 	inner, cancel := context.WithCancel(ctx)

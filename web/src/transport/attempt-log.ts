@@ -6,7 +6,9 @@ const maxText = 64 * 1024;
 
 const refusal: DirectFailure = {
   cause: "refused",
-  text: "the peer has no WebRTC, or its options, policy or limits forbid the connection (--turn on the node would not help)",
+  text:
+    "the peer has no WebRTC, has accepted no message from this runtime, or its options, policy or limits forbid " +
+    "the connection (--turn on the node would not help)",
   turnHelps: false,
 };
 
