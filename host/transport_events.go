@@ -2,6 +2,7 @@ package host
 
 import (
 	"cmp"
+
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/internal/icecheck"
 	"github.com/hyroute/hyroute/p2p"

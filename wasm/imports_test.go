@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -146,7 +147,7 @@ func TestVersionIsThatOfThePage(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := regexp.MustCompile("`abi_version\\(\\) -> v` \\| (\\d+)\\.").FindSubmatch(page)
-	if m == nil || string(m[1]) != string(rune('0'+door.Version)) {
+	if m == nil || string(m[1]) != strconv.Itoa(door.Version) {
 		t.Errorf("ABI.md says %q, the module %d", m, door.Version)
 	}
 }

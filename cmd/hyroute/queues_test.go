@@ -133,7 +133,8 @@ func TestReloadCountsForWhatIsThere(t *testing.T) {
 	if _, err := me.Queue("mine").Consume(ctx, func(*host.Delivered) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
-	reload("auth: {anonymous: true}\nusers: [{name: somebody, keys: [rfvkpp36xteyyalqn6cyrytg2yq5jqmk]}]", "was read again")
+	const users = "users: [{name: somebody, keys: [rfvkpp36xteyyalqn6cyrytg2yq5jqmk]}]"
+	reload("auth: {anonymous: true}\n"+users, "was read again")
 	for e := range me.Events(ctx) {
 		if p, ok := e.(host.Problem); ok && strings.Contains(p.Text, "login refused") {
 			return

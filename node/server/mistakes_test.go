@@ -120,10 +120,12 @@ func TestMistakesStopTheNode(t *testing.T) {
 		"line 4: workers[0].secret looks":                inFile(workerAtURL + "  names: [a]\n  secret: " + path),
 		"line 1: webhooks[0].secret looks": inFile(
 			"webhooks: [{name: a, from: 'queue:///a', url: 'https://a.example', secret: " + path + "}]"),
-		"line 3: users[0].passcode is a cut":                           inFile(strings.Replace(userAnn, hash, hash[:59], 1)),
+		"line 3: users[0].passcode is a cut": inFile(
+			strings.Replace(userAnn, hash, hash[:59], 1)),
 		"line 1: auth.jwt.secret has a byte order mark or white space": inFile(`auth: {jwt: {secret: "` + secret + `\n"}}`),
 		"line 1: auth.revokedUsers[0]: the value is one item":          inFile(`auth: {revokedUsers: ["mallory, trudy"]}`),
-		"line 1: turnServers[0].secret looks":                          inFile("turnServers: [{urls: 'turn:a.example', secret: " + path + "}]"),
+		"line 1: turnServers[0].secret looks": inFile(
+			"turnServers: [{urls: 'turn:a.example', secret: " + path + "}]"),
 		"--cluster-secret looks": {
 			DataDir: t.TempDir(), Cluster: &Cluster{Members: members, Listen: members[0], Secret: path},
 		},

@@ -30,7 +30,8 @@ export class AddressAdvice {
     if (nameOf(from) !== `hyperty://${this.#home.domain}/destinations`) return;
     if (this.#warned.has(from) || this.#warned.size >= maxWarned) return;
     this.#warned.add(from);
-    const text = `${from} is blocked by this runtime's policy; queues, topics and rooms need a rule that allows this source`;
+    const advice = "queues, topics and rooms need a rule that allows this source";
+    const text = `${from} is blocked by this runtime's policy; ${advice}`;
     // The core may be in the middle of a step, during which no application code may run.
     inMicrotask(() => this.#warn({ code: "refused", text }));
   }

@@ -32,7 +32,7 @@ export interface ConnectOptions extends ListenOptions {
   token?: Token | undefined;
   /** Called in place of `token` after the node has forbidden a join or subscription, to bypass a cache. */
   freshToken?: (() => string | Promise<string>) | undefined;
-  /** By default all but plain JSON is encrypted end to end. This allows more plaintext, or none (docs/encryption.md). */
+  /** When relayed messages may be plaintext. By default only plain JSON is (docs/encryption.md). */
   encryption?: Encryption | undefined;
   /** Fingerprints by name or address. No other runtime is accepted as the owner of such a name. */
   pins?: Readonly<Record<string, string>> | undefined;

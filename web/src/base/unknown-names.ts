@@ -1,6 +1,6 @@
 const reported = new Set<string>();
 
-/** Reports a misspelt event name once. It is not refused, because libraries listen for the events of other providers. */
+/** Reports a misspelt event name once. It is not refused, because libraries listen for other providers' events. */
 export function warnIfUnknown(kind: string, name: string, known: readonly string[]): void {
   const input = `unknown ${kind} ${name}`;
   if (known.includes(name) || reported.has(input)) return;

@@ -99,7 +99,8 @@ export class Batch {
   /** That a delivery was taken. Those that follow each other are one record. */
   taken(event: Extract<Event, { verb: "delivery-taken" }>): void {
     const last = this.events.at(-1);
-    if (last?.verb === "delivery-taken" && last.delivery + last.count! === event.delivery && last.automatic === event.automatic) {
+    const isAlike = last?.verb === "delivery-taken" && last.automatic === event.automatic;
+    if (isAlike && last.delivery + last.count! === event.delivery) {
       event = last;
       this.events.pop();
       this.ends.pop();

@@ -23,11 +23,17 @@ interface Holder {
 }
 
 /**
- * Takes a key of this origin and this user that nobody uses: two tabs must never open the same runtime. Each key has a number and is used under a
- * Web Lock of that number; a tab that is loaded again finds the one it had. Where keys can not be kept, or tabs can not be told
- * apart, the key lives as long as the page. `lost` is called if another page takes the key away.
+ * Takes a key of this origin and this user that nobody uses: two tabs must never open the same runtime. Each key has a
+ * number and is used under a Web Lock of that number; a tab that is loaded again finds the one it had. Where keys can
+ * not be kept, or tabs can not be told apart, the key lives as long as the page. `lost` is called if another page takes
+ * the key away.
  */
-export async function claimKey(warn: (warning: Warning) => void, lost: () => void, identify: () => Promise<User>, keep: boolean): Promise<Claim> {
+export async function claimKey(
+  warn: (warning: Warning) => void,
+  lost: () => void,
+  identify: () => Promise<User>,
+  keep: boolean,
+): Promise<Claim> {
   const notKept = (code: Warning["code"], why: string, cause?: unknown): void =>
     warn({ code, text: `${why}: this page gets a new address and a new session on each load`, cause });
   const temporary = async (): Promise<Claim> => ({ ...(await keyOf()), lease: new KeyLease(), stable: false });
@@ -47,7 +53,7 @@ export async function claimKey(warn: (warning: Warning) => void, lost: () => voi
   }
   let lease: KeyLease | undefined;
   let locking = false;
-  // The token, the database and the browser's first call for a lock each take a new page many milliseconds, so they overlap.
+  // The token, the database and the browser's first call for a lock each take many milliseconds, so they overlap.
   const identified = identify();
   locks.query().catch(() => undefined);
   try {
@@ -96,15 +102,17 @@ function choiceOf(holders: Map<number, Holder>, user: User): Choice {
 }
 
 /**
- * Reads the key of a slot whose lock this page holds, or makes and stores one. Undefined if another tab has given the slot to another
- * user since `expected` was read.
+ * Reads the key of a slot whose lock this page holds, or makes and stores one. Undefined if another tab has given the
+ * slot to another user since `expected` was read.
  */
-async function loadKey(database: Database, slot: number, user: User, expected: Holder | undefined): Promise<Key | undefined> {
-  const [kept, holder] = (await database.read(["keys"], (keys) => [keys.get(slot), keys.get(holderKey(slot))])) as [KeyPair?, Holder?];
+async function loadKey(database: Database, slot: number, user: User, expected?: Holder): Promise<Key | undefined> {
+  const records = await database.read(["keys"], (keys) => [keys.get(slot), keys.get(holderKey(slot))]);
+  const [kept, holder] = records as [KeyPair?, Holder?];
   if (holder && (!expected || holder.mark !== expected.mark)) return undefined;
   const key = await keyOf(kept);
   const mark = holder?.mark ?? user.mark;
-  const store = (keys: IDBObjectStore, mark: string | undefined): unknown => keys.put({ slot, mark } satisfies Holder, holderKey(slot));
+  const store = (keys: IDBObjectStore, mark: string | undefined): unknown =>
+    keys.put({ slot, mark } satisfies Holder, holderKey(slot));
   // Awaited, or a page that reloads right after its first connect would lose the address it has just given out.
   if (!kept || !holder || mark !== holder.mark) {
     await database.write("keys", (keys) => {
@@ -112,7 +120,9 @@ async function loadKey(database: Database, slot: number, user: User, expected: H
       store(keys, mark);
     });
   }
-  user.resume(mark, (next) => void withDatabase((later) => later.write("keys", (keys) => store(keys, next))).catch(() => undefined));
+  user.resume(mark, (next) => {
+    withDatabase((later) => later.write("keys", (keys) => store(keys, next))).catch(() => undefined);
+  });
   return key;
 }
 

@@ -68,7 +68,11 @@ export class LastAct {
    * Opens the saved state of a runtime. Where storage fails it warns once, and nothing is saved from then on. Rejects with
    * `bad-option` where the storage APIs do not exist, and with `superseded` if another page has the runtime.
    */
-  static async restore({ id, stable }: { id: string; stable: boolean }, user: User, warn: (warning: Warning) => void): Promise<LastAct | undefined> {
+  static async restore(
+    { id, stable }: { id: string; stable: boolean },
+    user: User,
+    warn: (warning: Warning) => void,
+  ): Promise<LastAct | undefined> {
     const locks = globalThis.navigator?.locks;
     if (!("indexedDB" in globalThis) || !locks) {
       throw new HyrouteError("bad-option", "keep needs IndexedDB and Web Locks, which exist only in browsers, on HTTPS or localhost");
@@ -118,7 +122,7 @@ export class LastAct {
     return self;
   }
 
-  private constructor(storage: StateStore, release: () => void, user: User, last: Mark | undefined, bytes: Bytes | undefined) {
+  private constructor(storage: StateStore, release: () => void, user: User, last?: Mark, bytes?: Bytes) {
     this.#user = user;
     this.#storage = storage;
     this.#release = release;
