@@ -155,3 +155,20 @@ for (const place of ["cache", "document"]) {
     assert.equal(again.status, "connected");
   });
 }
+
+test("the edits of a provider that never joined are not shared as another user's", async (t) => {
+  const doc = new Doc();
+  t.after(() => doc.destroy());
+  const provide = async (user, connect) => {
+    const runtime = await open(t, here.node.url, { token: mint(user) });
+    const provider = new HyrouteProvider(runtime, "never-joined", doc, { store: true, connect });
+    provider.on("error", () => {});
+    return provider;
+  };
+  const first = await provide("alice", false);
+  doc.getText().insert(0, "offline");
+  await first.destroy();
+  await assert.rejects((await provide("zoe")).whenSynced, { code: "bad-option", reason: "other-user" });
+  const again = await provide("alice");
+  await until(again, "saved", () => again.saved);
+});

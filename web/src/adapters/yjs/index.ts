@@ -139,7 +139,7 @@ export class HyrouteProvider {
     this.#name = `${name}.yjs`;
     this.#changes = new Changes(doc, this, (number) => this.#announceChanges(number));
     this.#unsaved = store ? new Unsaved(doc, this, this.#changes) : undefined;
-    this.#ownership = new Ownership(runtime._user, cache);
+    this.#ownership = new Ownership(runtime._user, cache, doc, this.#changes);
     this.#position = this.#unsaved && new CachedPosition(this.#name, this.#unsaved, cache, this.#ownership);
     this.#announcedSaved = this.saved;
     this.#secret = secret;
@@ -362,7 +362,7 @@ export class HyrouteProvider {
       return;
     }
     try {
-      this.#ownership.claim(this.doc, this.#changes);
+      this.#ownership.claim();
     } catch (error) {
       void room.leave();
       this.#end(error as HyrouteError);

@@ -11,20 +11,26 @@ interface Cache {
 }
 
 const cacheKey = "hyroute user";
-// The provider that has joined last with each document.
+// For each document, the provider that answers for its unsaved edits.
 const lastProviders = new WeakMap<Doc, { user: User; changes: Changes }>();
 
 /** Whose edits a provider's document and cache hold. */
 export class Ownership {
   readonly #user: User | undefined;
   readonly #cache: Cache | undefined;
+  readonly #doc: Doc;
+  readonly #changes: Changes;
   // Undefined until the cache has answered.
   #stored: string | undefined;
 
   /** A test double of a runtime has no `user`. */
-  constructor(user: User | undefined, cache: Cache | undefined) {
+  constructor(user: User | undefined, cache: Cache | undefined, doc: Doc, changes: Changes) {
     this.#user = user;
     this.#cache = cache;
+    this.#doc = doc;
+    this.#changes = changes;
+    // A provider that stays offline never gets to `claim`.
+    if (!lastProviders.get(doc)?.changes.unsynced) this.#takeDocument();
   }
 
   /** Reads whose the cache is. */
@@ -44,12 +50,15 @@ export class Ownership {
   }
 
   /** The provider has joined, and is about to share the document. Throws if that has another user's edits. */
-  claim(doc: Doc, changes: Changes): void {
-    const user = this.#user;
-    const last = lastProviders.get(doc);
-    if (last?.changes.unsynced && user?.excludes(last.user.mark)) throw foreign("document", "make a new Y.Doc");
+  claim(): void {
+    const last = lastProviders.get(this.#doc);
+    if (last?.changes.unsynced && this.#user?.excludes(last.user.mark)) throw foreign("document", "make a new Y.Doc");
     this.claimCache();
-    if (user) lastProviders.set(doc, { user, changes });
+    this.#takeDocument();
+  }
+
+  #takeDocument(): void {
+    if (this.#user) lastProviders.set(this.#doc, { user: this.#user, changes: this.#changes });
   }
 }
 
