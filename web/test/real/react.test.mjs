@@ -77,15 +77,16 @@ async function app(t) {
   });
 }
 
-/** Starts a node that needs a token. Resolves with its URL and a token for all rooms. */
-async function nodeWithLogins(t) {
+/** Starts a node that needs a token. Resolves with its URL, and for each user a token for all rooms. */
+async function nodeWithLogins(t, users = ["ann"]) {
   const folder = mkdtempSync(join(tmpdir(), "hyroute-react-"));
   const config = ["--config", join(folder, "node.yaml")];
   writeFileSync(config[1], `auth: {jwt: {secret: "${randomUUID()}"}}`);
   const own = await startNode(await freePort(), "localhost", config);
   t.after(() => own.stop().then(() => rmSync(folder, { recursive: true })));
   const command = process.env.HYROUTE ?? `${root}bin/hyroute`;
-  return [own.url, execFileSync(command, ["token", ...config, "--user", "ann", "--room", "#"]).toString()];
+  const tokenOf = (user) => execFileSync(command, ["token", ...config, "--user", user, "--room", "#"]).toString();
+  return [own.url, ...users.map(tokenOf)];
 }
 
 const next = (room, event) => new Promise((resolve) => room.on(event, resolve));
@@ -201,6 +202,25 @@ test("useRoom shows that tokens are refused, and joins again when one is accepte
   await page.getByText(/joining 0 .*unauthorized$/).waitFor();
   await setToken(valid);
   await page.shows("connected joined 1");
+});
+
+test("useRuntime replaces a runtime that has resumed the last user's session for want of a token", async (t) => {
+  const page = await app(t);
+  const [url, ann, bob] = await nodeWithLogins(t, ["ann", "bob"]);
+  const setToken = (token) => page.evaluate((token) => Object.assign(globalThis, { token }).token, token);
+  const mount = (key) =>
+    page.evaluate(
+      (props) => render("Probe", { ...props, name: "r", options: { keep: true, token: () => globalThis.token } }),
+      { url, key },
+    );
+  await setToken(ann);
+  await mount("ann");
+  await page.shows("connected joined 1");
+  await setToken(undefined);
+  await mount("bob");
+  await page.getByText(/^failed .*unauthorized/).waitFor();
+  await setToken(bob);
+  await page.getByText(/^connected joined/).waitFor();
 });
 
 test("a state that differs on each render causes no loop, and the last one is published", async (t) => {

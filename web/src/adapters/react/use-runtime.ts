@@ -104,7 +104,7 @@ function refusal(reason: string): HyrouteError {
 
 /**
  * Reports whether others can reach the runtime, until the returned function is called. `stopped` says that its module
- * could not be loaded or broke, which needs a new runtime.
+ * could not be loaded or broke, or that it has resumed another user's session, which needs a new runtime.
  */
 function watch(runtime: Runtime, report: (result: UseRuntimeResult, stopped: boolean) => void): () => void {
   let last: UseRuntimeResult | undefined;
@@ -133,6 +133,7 @@ function watch(runtime: Runtime, report: (result: UseRuntimeResult, stopped: boo
     const error = await runtime.ready.catch((error: HyrouteError) => error);
     if (started !== round) return;
     if (!error) return set(refused ? "failed" : "connected", refused);
+    if (error.reason === "other-user") return stop(error);
     // It may have stopped before this began to listen. While the module is only slow, each error is a new one.
     if (error.code === "module" && error === lastError) return stop(error);
     lastError = error;
