@@ -20,7 +20,7 @@ var parts = [][]string{
 	{"registrar", "registration", "deregistration"},
 	{"nodeTable", "nodeConn", "unsubscriptions", "unsubscription"},
 	{"watchList", "watch"},
-	{"peerTable", "peerConn", "peerBacklog"},
+	{"peerTable", "peerConn", "peerBacklog", "heldOffer"},
 	{"deliveries", "delivery"},
 	{"policyGate", "prompt"},
 }
