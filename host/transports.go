@@ -337,8 +337,13 @@ func (t *transports) relaysPlaintext(peer string) bool {
 		return t.trust.mode == EncryptionOff
 	}
 	url, _ := address.Parse(peer)
-	node := t.loop.runtime.nodes.get(url.Domain(), "")
-	return node != nil && node.IsPlain(url)
+	r := t.loop.runtime
+	for _, domain := range [...]string{r.Domain(), url.Domain()} { // each direction takes its receiver's node
+		if node := r.nodes.get(domain, ""); node != nil && node.IsPlain(url) {
+			return true
+		}
+	}
+	return false
 }
 
 // forward sends a posted message as plain JSON.
