@@ -3,7 +3,7 @@ import { canonical, domainOf } from "./base/address.ts";
 import type { Client } from "./api/client.ts";
 import { DestinationHandles } from "./api/destination-handles.ts";
 import { restoredByApplication } from "./api/layers.ts";
-import { checkOptions, type OptionNames } from "./base/option-names.ts";
+import { checkNoOptions, checkOptions, type OptionNames } from "./base/option-names.ts";
 import { badOption, type ListenOptions, type RequestOptions, type SendOptions, type Sent } from "./base/options.ts";
 import type { StreamOptions, StreamSent, StreamSource, StreamTarget } from "./layers/streams/types.ts";
 import { warnIfUnknown } from "./base/unknown-names.ts";
@@ -145,7 +145,9 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
   }
 
   /** A queue on the node, by name or URI (`queue:///orders`). An invalid name rejects with `bad-address` on use. */
-  queue<Name extends NameIn<App, "queues">>(name: Name): BrowsableQueue<ValueIn<App, "queues", Name>> {
+  queue<Name extends NameIn<App, "queues">>(name: Name): BrowsableQueue<ValueIn<App, "queues", Name>>;
+  queue(name: string, none?: unknown): BrowsableQueue<Untyped> {
+    checkNoOptions("queue", none);
     return this.#destinations.get("queue", name) as BrowsableQueue<Untyped>;
   }
 
@@ -155,7 +157,8 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
   ): Topic<ValueIn<App, "topics", TopicsMatching<App, Name>>>;
   /** A topic on the node. */
   topic<Name extends NameIn<App, "topics">>(name: Name): Topic<ValueIn<App, "topics", Name>>;
-  topic(name: string): Topic<Untyped> {
+  topic(name: string, none?: unknown): Topic<Untyped> {
+    checkNoOptions("topic", none);
     return this.#destinations.get("topic", name) as Topic<Untyped>;
   }
 
@@ -208,7 +211,9 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
    * Closes for a deploy: running listeners get 10 s to finish, and all other messages go to the next owner of this
    * runtime's names (docs/addresses.md, "Deploying a backend").
    */
-  drain(): Promise<void> {
+  drain(): Promise<void>;
+  async drain(none?: unknown): Promise<void> {
+    checkNoOptions("drain", none);
     return this.#client.drain();
   }
 

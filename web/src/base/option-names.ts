@@ -15,7 +15,8 @@ export function optionsError(call: string, options: unknown, names: Names): Hyro
   for (const name in options) {
     if (typeof names[name] === "boolean") continue;
     const known = Object.keys(names).filter((key) => names[key]);
-    return new HyrouteError("bad-option", `${call}: unknown option "${name}"; the options are ${known.join(", ")}`);
+    const hint = known.length > 0 ? `the options are ${known.join(", ")}` : "this call takes none";
+    return new HyrouteError("bad-option", `${call}: unknown option "${name}"; ${hint}`);
   }
   return undefined;
 }
@@ -24,4 +25,9 @@ export function optionsError(call: string, options: unknown, names: Names): Hyro
 export function checkOptions(call: string, options: unknown, names: Names): void {
   const error = optionsError(call, options, names);
   if (error) throw error;
+}
+
+/** For a call without options. Only a plain object counts, because the call may be a handler that gets an event. */
+export function checkNoOptions(call: string, given: unknown): void {
+  if (given?.constructor === Object) checkOptions(call, given, {});
 }

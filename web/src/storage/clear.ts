@@ -1,4 +1,5 @@
 import { HyrouteError, messageOf } from "../base/errors.ts";
+import { checkNoOptions } from "../base/option-names.ts";
 import { inContentScript } from "./content-script.ts";
 import { removeKeys } from "./keystore.ts";
 import { removePrivateFiles } from "./private-files.ts";
@@ -10,7 +11,9 @@ import { removeStates } from "./state-store.ts";
  * next `connect` gets a new address. Runtimes that are still open go on, but save nothing more. Rejects with `store` if
  * something may be left.
  */
-export async function clearStorage(): Promise<void> {
+export function clearStorage(): Promise<void>;
+export async function clearStorage(none?: unknown): Promise<void> {
+  checkNoOptions("clearStorage", none);
   if (!("indexedDB" in globalThis) || inContentScript) return;
   const results = await Promise.allSettled([removeKeys(), removeStates(), removePrivateFiles()]);
   const failure = results.find((result) => result.status === "rejected");
