@@ -66,7 +66,8 @@ func TestCoturnWithASharedSecret(t *testing.T) {
 			runtimes = append(runtimes, r)
 		}
 		peer := runtimes[1].URL()
-		runtimes[0].Post(host.Draft{To: peer + "/a", Value: ""})
+		runtimes[1].Listen(func(*host.Message) {})
+		runtimes[0].Post(host.Draft{To: runtimes[1].Address(), Value: ""})
 		testbed.Eventually(t, "the path leads through TURN", func() bool {
 			explanation, err := runtimes[0].Explain(ctx, peer)
 			return err == nil && explanation.Path == host.Direct && explanation.TURN

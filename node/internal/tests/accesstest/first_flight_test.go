@@ -14,9 +14,9 @@ import (
 // A native client's first requests follow its login in the same flight. In these steps the node refuses that login.
 
 // refusedToken returns a token with all rights that is forged or has expired.
-func (r *run) refusedToken() string {
+func (r *run) refusedToken(u *user) string {
 	all := fields{"pattern": "#", send: true, consume: true, manage: true, create: true}
-	claims := jwt.MapClaims{"sub": r.root.name, "exp": time.Now().Add(time.Hour).Unix(), "rights": []fields{all}}
+	claims := jwt.MapClaims{"sub": u.name, "exp": time.Now().Add(time.Hour).Unix(), "rights": []fields{all}}
 	key := secret
 	if r.chance(50) {
 		key += "-forged"
@@ -30,7 +30,7 @@ func (r *run) refusedToken() string {
 func (r *run) tryWithoutLogin() {
 	at := r.spell("native", r.target(), false)
 	c, login := r.newConsumer(r.root, "native")
-	login.Token = pick(r.generator, r.refusedToken(), r.refusedToken(), "")
+	login.Token = pick(r.generator, r.refusedToken(r.root), r.refusedToken(r.root), "")
 	r.logf("consumer %d sends to, consumes and purges %s behind a refused login", c.number, at)
 	client := testclient.ConnectNative(login)
 	defer client.Drop()
@@ -50,7 +50,7 @@ func (r *run) sendBehindStaleToken(u *user) {
 	l, to := letter{id: fmt.Sprint("m", r.next()), to: t}, r.spellFor(u, "native", t)
 	r.logf("%s sends %s to %s behind a stale token", u.name, l.id, to)
 	login := r.login(u, nil)
-	login.FirstToken = r.refusedToken()
+	login.FirstToken = r.refusedToken(u) // a runtime belongs to the user of its first token
 	client := testclient.ConnectNative(login)
 	defer client.Close()
 	if r.expect(want, client.Send(sending(to, l.id, false))) {
