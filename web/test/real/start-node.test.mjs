@@ -51,7 +51,7 @@ test("a node is ready at once, and returns on the same ports", async (t) => {
 test("the node accepts the tokens of its configuration", async (t) => {
   const secret = `\${SECRET}`;
   const env = { SECRET: "s".repeat(64) };
-  const odd = { secret: '"#: \\ é😀\t'.repeat(8) };
+  const odd = { secret: '"#: \\ é\t😀'.repeat(8) };
   for (const jwt of [{}, odd, { secret: [secret], algorithm: "HS512", audience: "app", issuer: "https://a.example" }]) {
     const node = await startNode({ config: { api: true, auth: { jwt } }, env });
     t.after(node.stop);

@@ -11,6 +11,8 @@ interface Cache {
 }
 
 const cacheKey = "hyroute user";
+// The application's cache may return anything.
+const markSyntax = /^\["(?:[^"\\]|\\.)*","(?:[^"\\]|\\.)*"\]$/;
 // For each document, the provider that answers for its unsaved edits.
 const lastProviders = new WeakMap<Doc, { user: User; changes: Changes }>();
 
@@ -36,7 +38,7 @@ export class Ownership {
   /** Reads whose the cache is. */
   async load(): Promise<void> {
     const stored = await this.#cache?.get(cacheKey);
-    this.#stored = typeof stored === "string" ? stored : "";
+    this.#stored = typeof stored === "string" && markSyntax.test(stored) ? stored : "";
   }
 
   /** Makes the cache that of the runtime's user, if that user is known yet. Throws if it is another user's. */
