@@ -127,7 +127,7 @@ func (b *body) handOver(h *handed, e *engine.Deliver, content []byte) {
 		kind = history.Refused
 	} else if e.JSON == 0 {
 		b.inHand[e.Delivery] = id.String()
-		b.contacts.senders[e.Delivery] = b.w.bodies[id.body].url
+		b.contacts.senders[e.Delivery] = b.w.senderOf(id)
 	}
 	b.w.log(history.Record{
 		End: b.url.String(), Kind: kind, Message: id.String(), From: e.From.String(), To: e.To.String(), Path: e.Path, Session: e.Session,

@@ -13,6 +13,7 @@ import (
 func (b *body) post(from, to address.Address, size int, a Action) {
 	b.numbers.msg++
 	id := identity{byte(b.index), uint16(b.life), uint32(b.numbers.msg)}
+	b.w.noteSender(id, b.url)
 	p := &post{id: id, content: content(id, size)}
 	p.event = engine.MessagePosted{
 		Msg: b.numbers.msg, From: from, To: to, Size: len(p.content), Deadline: a.Deadline, Answer: a.Answer,

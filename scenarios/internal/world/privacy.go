@@ -43,3 +43,15 @@ func (b *body) checkPrivacy(events []engine.Event, effects []engine.Effect) {
 		}
 	}
 }
+
+// noteSender remembers the runtime that posts a message, because another may have replaced it when that arrives.
+func (w *World) noteSender(id identity, url address.Address) {
+	if w.senders == nil {
+		w.senders = map[identity]address.Address{}
+	}
+	w.senders[identity{body: id.body, life: id.life}] = url
+}
+
+func (w *World) senderOf(id identity) address.Address {
+	return w.senders[identity{body: id.body, life: id.life}]
+}

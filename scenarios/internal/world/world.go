@@ -31,6 +31,8 @@ type World struct {
 	rewound  bool     // one did: who compares what the ends saw would have to know what each of them forgot
 	rest     uint64   // how long the end takes, ms
 	chooser  *chooser // nil: nothing is explored
+
+	senders map[identity]address.Address // by body and life
 }
 
 // Failure is a broken promise.
