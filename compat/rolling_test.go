@@ -65,8 +65,14 @@ func TestRollingUpgrade(t *testing.T) {
 	consumer := drivers[0].Connect(t, control.Options{URL: anyNode()})
 	consumer.Do("consume", "queue:///backlog")
 	consumer.Await(control.Received, "job")
-	_, err := connect(t, anyNode()).Ask(t.Context(),
-		host.Draft{To: "global://registry", Type: "read", Value: map[string]string{"resource": gone.Address}})
+	reader := connect(t, anyNode())
+	var err error
+	testbed.Eventually(t, "the killed runtime counts as absent", func() bool { // each restart renews its time to return
+		time.Sleep(100 * time.Millisecond) // bounds the load
+		_, err = reader.Ask(t.Context(),
+			host.Draft{To: "global://registry", Type: "read", Value: map[string]string{"resource": gone.Address}})
+		return err != nil
+	})
 	// The entry of an absent runtime comes with the code 408.
 	if absent, ok := errors.AsType[*host.Error](err); !ok || absent.Answer == nil {
 		t.Errorf("reading the name of an absent runtime: %v", err)
