@@ -37,7 +37,11 @@ func (l *Login) MayMessageParty(text string) bool {
 
 // MayWake reports whether the client may message the worker of a name, and so have the node start its object.
 func (l *Login) MayWake(name string) bool {
-	worker := l.auth.rules.Load().names.workers.Find(name)
+	rules := l.auth.rules.Load()
+	if rules.messaging == nil {
+		return true
+	}
+	worker := rules.names.workers.Find(name)
 	return worker == nil || l.mayMessageParty(party{User: worker.User})
 }
 
