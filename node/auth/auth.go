@@ -103,7 +103,7 @@ func (a *Authenticator) checkCredentials(c Credentials) (*Login, error) {
 	switch rules := a.rules.Load(); {
 	case rules.verifier != nil && looksLikeToken(c.Password):
 		p.token = c.Password
-	case rules.restricted():
+	case rules.restricted:
 		var err error
 		if p, err = a.checkPasscode(client, c); err != nil {
 			return nil, err

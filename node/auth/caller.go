@@ -36,7 +36,7 @@ func (l *Login) Err() error {
 
 // MayUseDestinations returns why the client may not use queues, topics and rooms at all, or nil.
 func (l *Login) MayUseDestinations() error {
-	if l.User() == nil && l.auth.rules.Load().restricted() {
+	if l.User() == nil && l.auth.rules.Load().restricted {
 		return ErrLoginRequired
 	}
 	return nil

@@ -61,7 +61,7 @@ func (a *Authenticator) AllowedSince(
 	}
 	for _, rules := range past {
 		user, err := rules.userOf(l)
-		if err != nil || user == nil && rules.restricted() || !allowed(user) {
+		if err != nil || user == nil && rules.restricted || !allowed(user) {
 			return false
 		}
 	}

@@ -28,19 +28,19 @@ const (
 
 // Rules are a validated configuration, ready for Authenticator.Apply.
 type Rules struct {
-	auth      destinations.Auth
-	closed    bool // no runtime may open without a login
-	hasLogins bool // queues and topics need a login
-	limits    destinations.Limits
-	users     map[string]*destinations.User
-	holders   map[string]*destinations.User // by runtime id
-	removed   map[string]time.Time          // users that a reload removed; their earlier tokens are refused
-	logouts   *Logouts                      // of the Authenticator that has these rules
-	names     *names
-	syntax    address.Syntax
-	verifier  *verifier // nil: tokens are refused
-	grants    []claimGrant
-	messaging *messaging // nil: everyone may message everyone
+	auth       destinations.Auth
+	closed     bool // no runtime may open without a login
+	restricted bool // queues and topics need a login
+	limits     destinations.Limits
+	users      map[string]*destinations.User
+	holders    map[string]*destinations.User // by runtime id
+	removed    map[string]time.Time          // users that a reload removed; their earlier tokens are refused
+	logouts    *Logouts                      // of the Authenticator that has these rules
+	names      *names
+	syntax     address.Syntax
+	verifier   *verifier // nil: tokens are refused
+	grants     []claimGrant
+	messaging  *messaging // nil: everyone may message everyone
 
 	dummyHash string   // a hash to compare for unknown users, so that timing does not reveal who exists
 	verified  sync.Map // user name to a digest of its passcode, so that reconnecting clients cost one bcrypt run
@@ -50,7 +50,7 @@ type Rules struct {
 func NewRules(domain string, c destinations.Config) (*Rules, error) {
 	r := &Rules{auth: c.Auth, users: map[string]*destinations.User{}, holders: map[string]*destinations.User{}}
 	r.closed = !c.AllowsAnonymous()
-	r.hasLogins = c.HasLogins()
+	r.restricted = c.HasLogins()
 	if err := checkLimits(c.Limits); err != nil {
 		return nil, err
 	}
@@ -146,9 +146,6 @@ func (r *Rules) noteRemovals(old *Rules) {
 	}
 }
 
-// restricted reports whether queues and topics need a login.
-func (r *Rules) restricted() bool { return r.hasLogins }
-
 // A proof holds the credentials that a client presented. It is kept so that new rules can be applied to a live login.
 type proof struct {
 	token      string
@@ -193,7 +190,7 @@ func (r *Rules) evaluate(p proof) (*grant, error) {
 		if g.user == nil && r.closed {
 			return nil, ErrLoginRequired
 		}
-	case r.restricted():
+	case r.restricted:
 		return nil, errPasscode
 	}
 	if r.bans(g.user) {

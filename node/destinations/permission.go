@@ -110,7 +110,7 @@ func (g *Guard) Client() Principal { return g.client }
 // Scope implements broker.Guard.
 func (g *Guard) Scope() *broker.Scope {
 	user := g.client.User()
-	open := g.resolver.rules.Load().open()
+	open := g.resolver.rules.Load().open
 	if last := g.last.Load(); last != nil && last.user == user && last.open == open {
 		return last.permitted()
 	}

@@ -39,7 +39,7 @@ func (r *Resolver) Configure(domain string, c Config) error {
 		return configError("CONFIG_SYNTAX_CHANGED", string(rules.syntax.Separator),
 			"changing the separator or wildcards needs a restart")
 	}
-	if before := r.rules.Load(); before != nil && !before.open() && rules.open() {
+	if before := r.rules.Load(); before != nil && !before.open && rules.open {
 		return configError("CONFIG_USERS_GONE", "users",
 			"without users or auth the node is open to everyone; that needs a restart")
 	}

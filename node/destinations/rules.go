@@ -20,13 +20,10 @@ type rules struct {
 	other      *User            // any user with a passcode; Login compares against it for unknown users
 	revoked    []string
 	limits     Limits
-	hasLogins  bool
-	local      bool
+	open       bool                                        // clients need no login
+	local      bool                                        // see Config.IsLocal
 	addresses  map[address.Destination]address.Destination // keyed by the address without its parameters
 }
-
-// open reports whether clients need no login.
-func (rules *rules) open() bool { return !rules.hasLogins }
 
 func (c *Config) rules(domain string) (*rules, error) {
 	syntax, err := c.Syntax()
@@ -39,7 +36,7 @@ func (c *Config) rules(domain string) (*rules, error) {
 		users:      map[string]*User{}, usersByKey: map[string]*User{},
 		addresses: map[address.Destination]address.Destination{},
 	}
-	rules.hasLogins = c.HasLogins()
+	rules.open = !c.HasLogins()
 	rules.local = c.IsLocal()
 	rules.revoked = c.Auth.RevokedUsers
 	rules.limits = c.Limits

@@ -154,7 +154,7 @@ func (r *Resolver) User(name string) *User { return r.rules.Load().users[name] }
 func (r *Resolver) Current(u *User) (*User, error) {
 	switch rules := r.rules.Load(); {
 	case slices.Contains(rules.revoked, u.ID()):
-	case u == nil && rules.open(), u != nil && u.FromToken:
+	case u == nil && rules.open, u != nil && u.FromToken:
 		return u, nil
 	case rules.users[u.ID()] != nil:
 		return rules.users[u.ID()], nil
@@ -186,7 +186,7 @@ var ErrLogin = errors.New("destinations: wrong user name or password")
 // and no error.
 func (r *Resolver) Login(name, passcode string) (*User, error) {
 	rules := r.rules.Load()
-	if rules.open() {
+	if rules.open {
 		return nil, nil
 	}
 	if rules.other == nil {
@@ -207,7 +207,7 @@ func (r *Resolver) Login(name, passcode string) (*User, error) {
 // user and no error.
 func (r *Resolver) Holder(runtime string) (*User, error) {
 	rules := r.rules.Load()
-	if u := rules.usersByKey[runtime]; u != nil || rules.open() {
+	if u := rules.usersByKey[runtime]; u != nil || rules.open {
 		return u, nil
 	}
 	return nil, ErrLogin
