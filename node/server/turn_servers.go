@@ -10,6 +10,7 @@ import (
 
 	"github.com/pion/stun/v4"
 
+	"github.com/hyroute/hyroute/internal/mistakes"
 	"github.com/hyroute/hyroute/internal/textfile"
 	"github.com/hyroute/hyroute/node"
 	"github.com/hyroute/hyroute/node/destinations"
@@ -73,6 +74,9 @@ func (e *externalTURN) add(server destinations.TURNServer, keys turnKeys, public
 	}
 	if slices.ContainsFunc(public, func(s node.ICEServer) bool { return s.Credential == secret }) {
 		return fmt.Errorf("%s is also a password in --ice, which clients get; remove the user and password there", key)
+	}
+	if mistake := mistakes.InSecret(secret); mistake != "" && server.SecretFile != "" { // others were checked as written
+		return errors.New(key + " " + mistake)
 	}
 	if len(secret) < shortTURNSecret {
 		const text = "%s has fewer than %d characters, so a client could guess it; make one with `openssl rand -hex 32`"

@@ -87,6 +87,7 @@ func TestTURNServerMistakesAreNamedWithoutTheSecret(t *testing.T) {
 		{inFile("URLS, secret: SECRET, lifetime: 10s"), "turnServers[0].lifetime must be at least 1m"},
 		{inFile("URLS, secret: short"), "turnServers[0].secret has fewer than 16 characters"},
 		{inFile("URLS, secret: $TURN_KEY"), "turnServers[0].secret looks like a variable"},
+		{inFile("URLS, secretFile: " + configFile(t, "$TURN_KEY")), "turnServers[0].secretFile looks like a variable"},
 		{Config{ICEServers: password}, "every visitor gets the password in --ice"},
 		{Config{ICEServers: password, TURNServers: flags}, "--ice-secret is also a password in --ice"},
 	} {
