@@ -49,7 +49,8 @@ func TestThePathsOfANameAreItsOwners(t *testing.T) {
 			host.Check(t, err)
 			host.WantError(t, e.Ready(ctx), host.NameTaken)
 			reply, err := other.Request(ctx, filesAt+path, "")
-			if host.Check(t, err); reply.Text() != "true" {
+			host.Check(t, err)
+			if reply.Text() != "true" {
 				t.Errorf("%s was not encrypted", path)
 			}
 		}
@@ -69,7 +70,8 @@ func TestRequestsToAPublishAddress(t *testing.T) {
 		_, err = other.Ask(ctx, host.Draft{To: status, Value: "", Type: "read"})
 		host.Check(t, err)
 		reply, err := owner.Request(ctx, status, "")
-		if host.Check(t, err); reply.Text() != "false" {
+		host.Check(t, err)
+		if reply.Text() != "false" {
 			t.Error("a publication, which the node gets too, is called encrypted")
 		}
 	})

@@ -82,7 +82,8 @@ func TestEachPairOfEncryptionModes(t *testing.T) {
 				t.Errorf("the node could read it: %v", readable)
 			}
 			if !encrypted && (strict(mine) || strict(theirs)) {
-				if wantError(t, err, NotEncrypted); strict(mine) && err.(*Error).Maybe {
+				wantError(t, err, NotEncrypted)
+				if strict(mine) && err.(*Error).Maybe {
 					t.Error("in doubt, though it never left")
 				}
 				return

@@ -24,9 +24,9 @@ interface Holder {
 
 /**
  * Takes a key of this origin and this user that nobody uses: two tabs must never open the same runtime. Each key has a
- * number and is used under a Web Lock of that number; a tab that is loaded again finds the one it had. Where keys can
- * not be kept, or tabs can not be told apart, the key lives as long as the page. `lost` is called if another page takes
- * the key away.
+ * number and is used under a Web Lock of that number; a tab that is loaded again finds the one it had. Where keys
+ * cannot be kept, or tabs cannot be told apart, the key lives as long as the page. `lost` is called if another page
+ * takes the key away.
  */
 export async function claimKey(
   warn: (warning: Warning) => void,
