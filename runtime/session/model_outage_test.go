@@ -3,6 +3,7 @@ package session
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/hyroute/hyroute/internal/testbed/history"
@@ -29,7 +30,8 @@ type outageWorld struct {
 // Nothing is posted after the last outage, because new traffic would restart a session that has stalled.
 func TestModelSessionsResumeAfterOutages(t *testing.T) {
 	tier.Integration(t)
-	for seed := range tier.EachSeed(1000) {
+	const newLaneWaitsForRoom = 6678 // a rare seed
+	for _, seed := range append(slices.Collect(tier.EachSeed(1000)), newLaneWaitsForRoom) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := newOutageWorld(seed)
 			outages := []func(){w.fillBuffer, w.loseFrames, w.loseFrames, w.replaceSocket, w.replaceSocket}

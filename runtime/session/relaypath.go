@@ -122,8 +122,9 @@ func (r *relayPath) pingDue(v *env) uint64 {
 	wanted := pt.healthChecked() && r.healthMatters(v)
 	pause := v.numbers.Ping
 	for _, s := range pt.peer.active() {
-		// No PING is needed before the peer has answered: the answer to the first frame measures the first round trip.
-		if !s.handshake.knows || !s.tx.use.has(pt) {
+		// The answer to a session's first frame makes a PING needless, unless that frame has to wait for room.
+		awaitsFirstAnswer := !s.handshake.knows && !(pt.measured && r.pingMakesRoom(v))
+		if awaitsFirstAnswer || !s.tx.use.has(pt) {
 			continue
 		}
 		// The peer's acknowledgements may be lost with the channel, but it answers a PING on the path that brought it.
