@@ -53,11 +53,16 @@ func (n *testNode) openAs(key *identity.Key, token string) *socket {
 
 // next returns the next message, or the error that ended the socket.
 func (s *socket) next() string {
-	_, b, err := s.conn.Read(s.ctx)
-	if err != nil {
-		return err.Error()
+	for {
+		_, b, err := s.conn.Read(s.ctx)
+		if err != nil {
+			return err.Error()
+		}
+		// The node sends this notice when one of its services has connected, which can be after the test's clients.
+		if !strings.HasSuffix(string(b), `"body":{"notifies":true}}`) {
+			return string(b)
+		}
 	}
-	return string(b)
 }
 
 func (s *socket) send(m fields) {
