@@ -20,3 +20,6 @@ export function acquire(locks: LockManager, name: string, options: LockOptions, 
   });
   return byStorageDeadline("Web Locks", acquired, (release) => release?.());
 }
+
+/** How many ms a page that is being replaced may take to release its locks, on a busy machine. */
+export const reloadWait = 3000;

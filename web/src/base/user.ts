@@ -43,6 +43,11 @@ export class User {
     else if (this.mark !== undefined && this.mark !== stored) save?.(this.mark);
   }
 
+  /** Until there is a token, takes a mark that was stored later than the key's. It may name another claim. */
+  assume(stored: string | undefined): void {
+    if (stored && !this.#claims && this.mark !== "") this.mark = stored;
+  }
+
   /** Takes a token that is about to be used. Throws if it is another user's. */
   check(token: string): void {
     const claims = claimsOf(token);

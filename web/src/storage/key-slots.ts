@@ -1,10 +1,10 @@
 // An origin stores numbered keys. A runtime uses one under a Web Lock, so that two tabs never share an address.
 
 import { KeyLease } from "../base/key-lease.ts";
-import { acquire } from "../base/lock.ts";
+import { acquire, reloadWait } from "../base/lock.ts";
 
-// How long the page that this one replaces may take to release its lock.
-const reloadWait = 300;
+// How long to wait for the lock of this tab's last page. It is short, because a duplicated tab waits in vain.
+const previousPageWait = 300;
 const storageKey = "hyroute key";
 
 export interface Slot {
@@ -24,6 +24,8 @@ export interface Choice {
   readonly own: readonly number[];
   /** Whether a slot is nobody's. */
   isFree(slot: number): boolean;
+  /** Whether pending messages are saved under the key, so that another one would leave them behind. */
+  readonly keep: boolean;
 }
 
 /** Locks a slot that is not in use. Rejects if the browser denies Web Locks. */
@@ -33,14 +35,15 @@ export function takeSlot(locks: LockManager, lost: () => void, choice: Choice): 
   return taken;
 }
 
-async function take(locks: LockManager, lost: () => void, { resumes, own, isFree }: Choice): Promise<Slot> {
+async function take(locks: LockManager, lost: () => void, { resumes, own, isFree, keep }: Choice): Promise<Slot> {
   await Promise.all([...held.values()].map((lease) => lease.settled()));
   const lock = (slot: number, options: LockOptions) => acquire(locks, `hyroute key ${slot}`, options, lost);
   let slot = previousSlot() ?? -1;
   let unlock: (() => void) | undefined;
   if (slot >= 0 && resumes(slot)) {
     unlock = await lock(slot, { ifAvailable: true });
-    if (!held.has(slot)) unlock ??= await lock(slot, { signal: AbortSignal.timeout(reloadWait) });
+    const wait = keep && wasReloaded() ? reloadWait : previousPageWait;
+    if (!held.has(slot)) unlock ??= await lock(slot, { signal: AbortSignal.timeout(wait) });
   }
   for (let next = 0; !unlock; next++) {
     slot = own[next] ?? next - own.length;
@@ -54,6 +57,11 @@ async function take(locks: LockManager, lost: () => void, { resumes, own, isFree
   held.set(slot, lease);
   rememberSlot(slot);
   return { slot, lease };
+}
+
+function wasReloaded(): boolean {
+  const [navigation] = performance.getEntriesByType("navigation") as PerformanceNavigationTiming[];
+  return navigation?.type === "reload";
 }
 
 /** Session storage belongs to a tab and survives a reload. A duplicated tab gets a copy, and finds the lock taken. */

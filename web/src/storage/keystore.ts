@@ -63,7 +63,7 @@ export async function claimKey(
       for (;;) {
         const holders = await readHolders(database);
         locking = true;
-        const taken = await takeSlot(locks, lost, choiceOf(holders, user));
+        const taken = await takeSlot(locks, lost, choiceOf(holders, user, keep));
         locking = false;
         lease = taken.lease;
         const key = await loadKey(database, taken.slot, user, holders.get(taken.slot));
@@ -89,7 +89,7 @@ async function readHolders(database: Database): Promise<Map<number, Holder>> {
 }
 
 // A tab that is loaded again while it gets no token goes on as its last user. See `User.mistaken`.
-function choiceOf(holders: Map<number, Holder>, user: User): Choice {
+function choiceOf(holders: Map<number, Holder>, user: User, keep: boolean): Choice {
   const isOwn = (mark: string | undefined): boolean => mark !== undefined && user.is(mark);
   return {
     resumes(slot) {
@@ -98,6 +98,7 @@ function choiceOf(holders: Map<number, Holder>, user: User): Choice {
     },
     own: [...holders.values()].flatMap(({ slot, mark }) => (isOwn(mark) ? [slot] : [])).sort((a, b) => a - b),
     isFree: (slot) => !holders.has(slot),
+    keep,
   };
 }
 

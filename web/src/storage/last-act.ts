@@ -1,7 +1,7 @@
 import { concat, fromUtf8, utf8, type Bytes } from "../base/bytes.ts";
 import { HyrouteError, type Warning } from "../base/errors.ts";
 import type { Event, Path } from "../base/lines.ts";
-import { acquire } from "../base/lock.ts";
+import { acquire, reloadWait } from "../base/lock.ts";
 import type { User } from "../base/user.ts";
 import type { Loop } from "../core/loop.ts";
 import { Machine } from "../core/machine.ts";
@@ -12,9 +12,6 @@ import { inContentScript, sharedWithSite } from "./content-script.ts";
 import { type Former, minRunDistance, type Restored, restorePosted, resumedTrace } from "./saved-session.ts";
 import { StateStore } from "./state-store.ts";
 import { type Mark, markStale } from "./state-backup.ts";
-
-// A page that is being replaced lets go when it is gone, which takes its time on a busy machine.
-const reloadWait = 3000;
 
 // What stands before the bytes of the snapshot and of the contents.
 interface Index {
@@ -109,6 +106,7 @@ export class LastAct {
       storage.giveUp(cause);
       self = new LastAct(storage, release, user, mark, undefined);
     }
+    user.assume(self.#formerUser);
     // Users share a key only if the application gives them the same seed.
     if (user.excludes(self.#formerUser)) {
       if (self.restored.length > 0) {
@@ -117,7 +115,7 @@ export class LastAct {
         return undefined;
       }
       self.forget();
-    } else if (user.mark === undefined) user.resume(self.#formerUser);
+    }
     if (lost) self.#lose();
     return self;
   }

@@ -111,6 +111,24 @@ test("a tab without a token goes on as its last user, until a token says otherwi
   assert.deepEqual(await receiveAs(t, "late"), ["alice", "from Alice"]);
 });
 
+test("a tab without a token resumes, although its key's record lacks the claim that the node has named", async (t) => {
+  const page = await newTab(t);
+  await visit(page, mint("alice"), { keep: true });
+  await ready(page);
+  await leavePending(page, "early", "from Alice");
+  await page.reload();
+  // A page that goes at once leaves the record as it first wrote it.
+  await page.evaluate(async () => {
+    const { result } = await new Promise((resolve) => {
+      indexedDB.open("hyroute").onsuccess = ({ target }) => resolve(target);
+    });
+    const transaction = result.transaction("keys", "readwrite");
+    transaction.objectStore("keys").put({ slot: 0, mark: '["sub","alice"]' }, "user 0");
+    await new Promise((oncomplete) => Object.assign(transaction, { oncomplete }));
+  });
+  assert.deepEqual((await visit(page, undefined, { keep: true })).restored, ["from Alice"]);
+});
+
 test("a runtime uses no token of another user", async (t) => {
   const warned = collect();
   let user = "alice";
