@@ -97,6 +97,7 @@ function rejected(message, error) {
 async function stored() {
   for (const { name } of await indexedDB.databases()) {
     if (!name.startsWith('hyroute state ')) continue
+    if (localStorage.getItem(name)?.match(/\n[^]/)) return true
     const database = await new Promise((resolve, reject) => {
       const request = indexedDB.open(name)
       request.onsuccess = () => resolve(request.result)

@@ -1,5 +1,6 @@
-// WebKit aborts IndexedDB transactions that begin in `pagehide`. There the `keep` state is also written to
-// localStorage, which is synchronous. The value is one line of JSON, then the state with one character per byte.
+// A browser can drop an IndexedDB transaction that begins in `pagehide`: WebKit always does, and the others if it has
+// to wait for an earlier one. So the `keep` state is also written to localStorage, which is synchronous. The value is
+// one line of JSON, then the state with one character per byte.
 import type { Bytes } from "../base/bytes.ts";
 
 /** Identifies the run that saved a state. A state is valid until a later turn begins. */
@@ -17,17 +18,17 @@ export interface Backup {
 
 const version = 1;
 const maxArguments = 8192;
+// No browser gives an origin more characters.
+const quota = 5 << 20;
 export const statePrefix = "hyroute state ";
 const storageKey = (id: string): string => statePrefix + id;
 const staleKey = (id: string): string => `${statePrefix}${id} stale`;
 
-/** Saves the state on WebKit. If it exceeds the quota, saves only the mark, so that the next page can say so. */
+/** Saves the state. If it exceeds the quota, saves only the mark, so that the next page can say so. */
 export function writeBackup(id: string, { life, wall, turn }: Mark, state: Bytes): void {
-  // The fault cannot be detected by feature. Every browser on iOS is WebKit, and none of them says "Chrome/".
-  if (!/AppleWebKit\//.test(navigator.userAgent) || /Chrom(e|ium)\//.test(navigator.userAgent)) return;
   const header = `${JSON.stringify({ version, life, wall, turn, size: state.length })}\n`;
   let body = "";
-  for (let at = 0; at < state.length; at += maxArguments) {
+  for (let at = 0; at < state.length && state.length <= quota; at += maxArguments) {
     body += String.fromCharCode(...state.subarray(at, at + maxArguments));
   }
   for (const value of [header + body, header]) {

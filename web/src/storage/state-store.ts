@@ -135,7 +135,7 @@ async function readLatest(database: Database, id: string): Promise<Saved> {
   const saved = await readDatabase(database, id);
   const backup = readBackup(id);
   if (!backup || backup.mark.turn < (saved.mark?.turn ?? 0)) return saved;
-  if (saved.state && saved.mark?.turn === backup.mark.turn) return saved;
+  if (!backup.state && saved.state && saved.mark?.turn === backup.mark.turn) return saved;
   return { ...backup, tooLarge: !backup.state };
 }
 

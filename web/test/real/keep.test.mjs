@@ -265,6 +265,7 @@ test("a page that died without a last act starts anew, with a clock above", asyn
   await a.reload();
   const head = await a.evaluate(
     (id) => new Promise((resolve) => {
+      localStorage.removeItem(`hyroute state ${id}`);
       indexedDB.open(`hyroute state ${id}`).onsuccess = ({ target }) => {
         const store = target.result.transaction("states", "readwrite").objectStore("states");
         store.openCursor().onsuccess = ({ target: { result: cursor } }) => {
@@ -443,4 +444,33 @@ test("half a step is not stored", async () => {
   assert.equal(await finals(a), 0);
   assert.deepEqual([await got(a), await got(b)], [numbers(1, 5), numbers(1, 5)]);
   assert.deepEqual([await events(a), await events(b)], [[], []]);
+});
+
+test("a state that the database had no time to write is resumed", async () => {
+  const { a, b, addressA, addressB } = await pair();
+  await goes(a, addressB, "relay");
+  await post(a, addressB, 1, 5);
+  // A write waits behind this transaction as it does behind the page's own on a slow disk, and is then dropped.
+  const other = await a.context().newPage();
+  await other.goto(set.server.url);
+  await other.evaluate(
+    (id) => new Promise((resolve) => {
+      indexedDB.open(`hyroute state ${id}`).onsuccess = ({ target }) => {
+        const states = target.result.transaction("states", "readwrite").objectStore("states");
+        const keepBusy = () => (states.count().onsuccess = keepBusy);
+        states.count().onsuccess = () => {
+          keepBusy();
+          resolve();
+        };
+      };
+    }),
+    addressA.split("/").at(-1),
+  );
+  await a.reload();
+  await other.close();
+  assert.equal(await connect(a), addressA);
+  await listen(b);
+  const resumed = await restored(a);
+  assert.deepEqual(resumed.map(({ value }) => value.outcome), Array(5).fill("delivered"));
+  assert.deepEqual(await got(b), numbers(1, 5));
 });
