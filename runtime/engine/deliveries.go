@@ -172,6 +172,9 @@ func (ds *deliveries) refused(ev *DeliveryRefused) {
 	}
 }
 
+// listenerFailed is the only reason of a refusal that comes after a listener has got the message.
+const listenerFailed = "listener-failed"
+
 func refusalCode(reason string) uint8 {
 	switch reason {
 	case "no-listener":
@@ -180,6 +183,8 @@ func refusalCode(reason string) uint8 {
 		return session.RefuseMoved
 	case "refused":
 		return session.RefuseForbidden
+	case listenerFailed:
+		return session.RefuseFailed
 	}
 	return session.RefuseUnsupported
 }

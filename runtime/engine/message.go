@@ -123,7 +123,7 @@ func (m *message) listenerAcknowledged() {
 
 func (m *message) listenerRefused(reason string) {
 	m.delivery = 0
-	m.reject(reason, false)
+	m.reject(reason, reason == listenerFailed)
 }
 
 // forwarded settles a message that was written to a node, unless a local listener decides its outcome.

@@ -171,6 +171,7 @@ var reasons = map[session.Outcome]string{
 	session.PeerUnsupported:  "unsupported-payload",
 	session.PeerForbidden:    "refused",
 	session.PeerFull:         "receiver-full",
+	session.PeerFailed:       listenerFailed,
 	session.NotEncrypted:     "not-encrypted",
 }
 

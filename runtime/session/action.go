@@ -82,8 +82,9 @@ const (
 	PeerForbidden
 	Legacy // the peer does not support sessions; the owner should send a plain message
 	NotEncrypted
-	Discarded // the node refused the login that the message followed; the owner should route it again
-	PeerFull  // the peer refused the message: it has no room for this session
+	Discarded  // the node refused the login that the message followed; the owner should route it again
+	PeerFull   // the peer refused the message: it has no room for this session
+	PeerFailed // the peer's listener got the message, and failed
 )
 
 // Refusal codes, as REFUSE chunks carry them.
@@ -94,8 +95,9 @@ const (
 	RefuseUnsupported = 4
 	RefuseForbidden   = 5
 	RefuseFull        = 6
+	RefuseFailed      = 7
 
-	refuseAgain = 8 // flag added to a code: a listener of an earlier run got the message and may have handled it
+	refuseAgain = 8 // flag added to a code: a listener, also of an earlier run, got the message and may have handled it
 )
 
 // Preferred reports that a session's preferred path has changed.

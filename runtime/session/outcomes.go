@@ -101,6 +101,8 @@ func (out *sendHalf) refusedByPeer(v *env, a *frame.Chunk) {
 	case RefuseFull:
 		outcome = PeerFull
 		out.peerFull = true
+	case RefuseFailed:
+		outcome = PeerFailed
 	}
 	for _, m := range out.outstanding.list() {
 		if m.end == a.Number {
