@@ -21,12 +21,18 @@ type call struct {
 	released chan struct{}         // closed to make the call return before delivery
 	cycle    atomic.Pointer[cycle] // the wait cycle that the request was last seen in
 
+	parked, returning bool // guarded by the mailbox's lock
+
 	// Only the loop uses the fields below.
 	token    string      // identifies the call in deadlock probes
 	probed   time.Time   // the start of the current probe interval
 	forwards int         // probes sent for this call since probed
 	route    *query      // asks the core whether the receiver is gone
 	routed   Explanation // the answer to route
+
+	// The probe behind a send shows when the receiver has the message; see stalls.awaitArrival.
+	followed, followEnded, arrived bool
+	pausedSender                   bool // the mailbox passes over the receiver's messages until the probe ends
 }
 
 // block waits for the outcome of the message, the end of ctx, or an early release (see stalls). If the caller is a
@@ -47,6 +53,9 @@ func (s *Sent) block(ctx context.Context, onProgress func(*Message)) (Receipt, e
 	defer func() {
 		if checked {
 			r.inbox.put(callEnded{c})
+		}
+		if c != nil {
+			c.worker.mailbox.unpark(c, c.handling.endpoint.closed)
 		}
 	}()
 	if onProgress != nil {
@@ -136,13 +145,8 @@ func (in answerHoldsUp) apply(l *loop) {
 }
 
 func (in answerHoldsUp) release(l *loop) {
-	c := in.call
-	if !c.blocked() {
-		return
-	}
-	due := l.stalls.due(l, c, true)
-	if due {
-		l.stalls.release(l, c)
+	if in.call.blocked() {
+		l.stalls.check(l, in.call, true)
 	}
 }
 
@@ -152,10 +156,8 @@ func (c *call) apply(l *loop) {
 	if !c.blocked() || current != c.handling {
 		return
 	}
-	due := l.stalls.due(l, c, backlog)
-	if due {
-		l.stalls.release(l, c)
-	} else {
+	ended := l.stalls.check(l, c, backlog)
+	if !ended {
 		l.deadlocks.watch(l, c, backlog)
 	}
 }

@@ -120,19 +120,25 @@ func (d *deadlocks) forget(c *call) {
 	}
 }
 
-// forward adds c to the path, and sends the probe along the same route and lane as the message of c.
+// forward adds c to the path, and sends the probe behind the message of c.
 func (d *deadlocks) forward(l *loop, c *call, path []hop, ttl int) {
 	c.forwards++
 	if c.forwards > maxFollowed || ttl == 0 || len(path) == maxProbePath {
 		return
 	}
-	followed := &c.posted.event
 	request := c.posted.request
 	path = append(slices.Clip(path), hop{At: c.handling.To, Call: c.token, Send: request == 0, Sure: c.sure})
-	l.runtime.post(Draft{
-		From: followed.From.String(), To: followed.To.String(), Lane: followed.Lane, Deadline: probeDeadline,
-		RelayOnly: followed.Wish == engine.WishNever, Value: probe{Version: 1, Request: request, TTL: ttl, Path: path},
-	}, func(content *message.Content, p *posted) {
+	value := probe{Version: 1, Request: request, TTL: ttl, Path: path}
+	l.runtime.follow(c.posted, Draft{Value: value, Deadline: probeDeadline})
+}
+
+// follow sends a probe behind a message, along the same route and lane. The receiver acknowledges it without waiting
+// for a listener.
+func (r *Runtime) follow(followed *posted, probe Draft) {
+	e := &followed.event
+	probe.From, probe.To = e.From.String(), e.To.String()
+	probe.Lane, probe.RelayOnly = e.Lane, e.Wish == engine.WishNever
+	r.post(probe, func(content *message.Content, p *posted) {
 		content.Type = message.Response
 		content.Response = true
 		content.Code = probeCode

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/runtime/address"
+	"github.com/hyroute/hyroute/runtime/engine"
 )
 
 const (
@@ -38,6 +39,38 @@ func (r *Runtime) Drain() error {
 		r.handOverNames(named)
 	}
 	return r.Close()
+}
+
+// finishListeners gives the listener calls whose senders wait for them a moment to return, and fails the senders of
+// those that do not. A listener that closes its own runtime has handled its message.
+func (r *Runtime) finishListeners() {
+	if r.options.Store != "" {
+		return // the next run gets their messages again
+	}
+	_, own, _ := r.workers.caller()
+	if own != nil {
+		own.Taken()
+	}
+	unfinished := func(l *loop) (messages []*Message) {
+		for _, e := range l.endpoints.all() {
+			for _, m := range e.mailbox.running() {
+				if m != own && !e.internal && !e.acknowledgesFirst(m) {
+					e.mailbox.stop()
+					messages = append(messages, m)
+				}
+			}
+		}
+		return messages
+	}
+	r.awaitOnLoop(layer.Grace, func(l *loop) bool { return len(unfinished(l)) == 0 })
+	r.onLoop(func(l *loop) {
+		for _, m := range unfinished(l) {
+			answered := m.acknowledged.Swap(true)
+			if !answered && m.generation == l.generation {
+				l.tell(&engine.DeliveryRefused{Delivery: m.delivery.Delivery, Reason: string(ListenerFailed)})
+			}
+		}
+	})
 }
 
 // handOverNames gives up the names of these endpoints, and stays to turn away the messages that are still on their way.

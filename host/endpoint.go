@@ -21,7 +21,7 @@ type Endpoint struct {
 	mailbox        mailbox
 	receiver       receiver
 	internal       bool                    // it is not the application's, so its senders get no direct connection
-	lateAcks       bool                    // a message is acknowledged when its listener returns, as with a store
+	lateAcks       bool                    // a layer acknowledges a message when its listener returns
 	unacknowledged atomic.Pointer[Message] // with a store: the last result of Receive, until it is acknowledged
 
 	closed chan struct{}

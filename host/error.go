@@ -27,6 +27,7 @@ const (
 	NotEncrypted       Code = "not-encrypted"
 	PinMismatch        Code = "pin-mismatch"
 	ReceiverFull       Code = "receiver-full"
+	ListenerFailed     Code = "listener-failed"
 )
 
 // Codes of invalid calls and other failures.
@@ -38,7 +39,7 @@ const (
 	Broken     Code = "module" // the routing core failed
 	NotStored  Code = "store"  // Options.Store cannot be used
 
-	Deadlock     Code = "deadlock"     // listeners wait for each other's replies
+	Deadlock     Code = "deadlock"     // listeners wait for each other's replies, or a send holds up a loop
 	Unauthorized Code = "unauthorized" // the login was refused or has ended
 	Declined     Code = "declined"     // the receiver refused a stream
 	Interrupted  Code = "interrupted"  // a stream ended before it was complete
@@ -65,6 +66,7 @@ var codeDescriptions = map[Code]string{
 	NotEncrypted:       "encryption is required, and the other side, the node or this kind of address lacks it",
 	PinMismatch:        "the node says that the name belongs to another runtime than the pinned one",
 	ReceiverFull:       "the receiver has reached its limit of peers and lanes; try again later",
+	ListenerFailed:     "the receiver's listener threw, or had not finished when its runtime closed",
 	NameTaken:          "the name is in use by another runtime",
 	Cancelled:          "the call was cancelled",
 	Broken:             "the core failed",

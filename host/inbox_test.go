@@ -110,23 +110,3 @@ func TestAloneLoopIsRunByItsGoroutineOnly(t *testing.T) {
 		b.release(false)
 	}
 }
-
-// A message counts as delivered when its listener begins with it, and nobody has to wait for its end.
-func TestDeliveredWhenTheListenerBegins(t *testing.T) {
-	machines(t, func(t *testing.T, o Options) {
-		n := startNode(t)
-		o.NoDirect = true
-		alice, bob := n.connect(t, o), n.connect(t, o)
-		end := make(chan struct{})
-		ended := make(chan struct{})
-		bob.Listen(func(*Message) {
-			<-end
-			close(ended)
-		})
-		if err := alice.Send(testContext(t), bob.Address(), "begin"); err != nil {
-			t.Error(err)
-		}
-		close(end)
-		<-ended
-	})
-}

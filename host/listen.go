@@ -8,7 +8,8 @@ import (
 )
 
 // A Listener handles messages, by default one at a time and in order. A message counts as delivered when the call
-// begins; with Options.Store, when it returns. A slow listener eventually slows down the senders to its endpoint.
+// returns. A slow listener slows down the senders to its endpoint. While a call waits in a Send to the sender of its
+// message, the messages of other senders are handled.
 type Listener func(*Message)
 
 // ListenOptions configure a listener.
@@ -66,17 +67,20 @@ func (e *Endpoint) listen(listener Listener, concurrency int, key func(*Message)
 }
 
 func (e *Endpoint) serve(listener Listener) {
-	for m := range e.Messages(context.Background()) {
+	for m := range e.messages(context.Background(), func() { e.serve(listener) }) {
 		listener(m)
 	}
 }
 
 // Messages yields messages one at a time, until ctx ends or the endpoint is closed.
-func (e *Endpoint) Messages(ctx context.Context) iter.Seq[*Message] {
+func (e *Endpoint) Messages(ctx context.Context) iter.Seq[*Message] { return e.messages(ctx, nil) }
+
+// messages is the loop of one worker. See worker.replace.
+func (e *Endpoint) messages(ctx context.Context, replace func()) iter.Seq[*Message] {
 	return func(yield func(*Message) bool) {
 		e.acknowledgePrevious()
 		e.receiver.retire(&e.runtime.workers)
-		w := &worker{mailbox: &e.mailbox}
+		w := &worker{mailbox: &e.mailbox, replace: replace}
 		goroutine := goroutineID()
 		e.mailbox.join(w)
 		defer e.mailbox.leave(w)
@@ -84,10 +88,10 @@ func (e *Endpoint) Messages(ctx context.Context) iter.Seq[*Message] {
 		defer e.runtime.workers.remove(goroutine, w)
 		for {
 			m, err := e.next(ctx, w)
-			if err != nil {
+			if err != nil || w.retired {
 				return
 			}
-			if e.runtime.options.Store == "" && !e.lateAcks {
+			if e.acknowledgesFirst(m) {
 				e.acknowledge(m)
 			}
 			more := yield(m)
@@ -97,6 +101,13 @@ func (e *Endpoint) Messages(ctx context.Context) iter.Seq[*Message] {
 			}
 		}
 	}
+}
+
+// acknowledgesFirst reports whether m is acknowledged before it is handled. No application takes that for success: the
+// sender of a request waits for the response, and layers and nodes confirm their own work.
+func (e *Endpoint) acknowledgesFirst(m *Message) bool {
+	o := &e.runtime.options
+	return o.Store == "" && !e.lateAcks && (m.WantsReply() || e.internal || o.Internal.Node != nil)
 }
 
 // Receive returns the next message. It fails when ctx ends or the endpoint is closed. With Options.Store, the call
@@ -116,7 +127,7 @@ func (e *Endpoint) Receive(ctx context.Context) (*Message, error) {
 	return m, nil
 }
 
-// next waits for the worker's next message.
+// next waits for the worker's next message. There is none for a worker that has retired.
 func (e *Endpoint) next(ctx context.Context, w *worker) (*Message, error) {
 	for {
 		select {
@@ -128,7 +139,7 @@ func (e *Endpoint) next(ctx context.Context, w *worker) (*Message, error) {
 		default:
 		}
 		m := e.mailbox.pop(w)
-		if m != nil {
+		if m != nil || w.retired {
 			return m, nil
 		}
 		// Run the loop for the deferred acknowledgement. Yielding first lets it share a step with messages from

@@ -25,6 +25,7 @@ type mailbox struct {
 	holdUp     *layer.HoldUpMonitor  // nil at the endpoints of layers and nodes
 	paused     map[string][]*Message // by paused sender, the messages that were passed over
 	passedOver int                   // messages in paused
+	unparking  []chan struct{}       // the parked workers that wait for a turn
 
 	// With concurrency, only one message per key is in queue or being handled. The others wait in behind, which has an
 	// entry, possibly empty, for each such key.
@@ -40,11 +41,23 @@ func (mb *mailbox) orderBy(key func(*Message) string) {
 	if mb.key != nil {
 		return
 	}
-	queued := mb.queue[mb.popped:]
+	var queued []*Message
+	for from, passed := range mb.paused {
+		queued = append(queued, passed...)
+		mb.paused[from] = nil
+	}
+	queued = append(queued, mb.queue[mb.popped:]...)
+	mb.passedOver = 0
 	mb.key = key
 	mb.behind = map[string][]*Message{}
 	mb.queue = nil
 	mb.popped = 0
+	for _, w := range mb.workers {
+		if w.message != nil {
+			w.message.key = key(w.message)
+			mb.behind[w.message.key] = nil
+		}
+	}
 	mb.sort(queued)
 }
 
@@ -99,11 +112,18 @@ func (mb *mailbox) wake() {
 	}
 }
 
-// pop finishes the worker's current message and gives it the next one, or nil.
+// pop finishes the worker's current message and gives it the next one, or nil. It retires a listener's worker whose
+// turn a parked one needs.
 func (mb *mailbox) pop(w *worker) *Message {
 	mb.mu.Lock()
 	defer mb.mu.Unlock()
 	mb.finish(w)
+	if w.replace != nil {
+		w.retired = mb.handOverTurn()
+		if w.retired {
+			return nil
+		}
+	}
 	w.message = mb.takeUnpaused()
 	if w.message == nil {
 		return nil
@@ -158,6 +178,18 @@ func (mb *mailbox) leave(w *worker) {
 	mb.finish(w)
 	mb.workers = slices.DeleteFunc(mb.workers, func(other *worker) bool { return other == w })
 	mb.wake()
+}
+
+// running returns the messages that listeners and loops over Messages are handling.
+func (mb *mailbox) running() (messages []*Message) {
+	mb.mu.Lock()
+	defer mb.mu.Unlock()
+	for _, w := range mb.workers {
+		if w.message != nil && !w.manual {
+			messages = append(messages, w.message)
+		}
+	}
+	return messages
 }
 
 // waiting yields all messages that no worker has taken. The caller holds mu.

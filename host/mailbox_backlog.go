@@ -12,6 +12,16 @@ func (mb *mailbox) heldUp() bool {
 	return mb.busy > 0 && (behind > 0 || queued > max(len(mb.workers)-mb.busy, 0))
 }
 
+// keepsOthersWaiting reports whether a message could begin if the listener call of this sender returned.
+func (mb *mailbox) keepsOthersWaiting(from string) bool {
+	mb.mu.Lock()
+	defer mb.mu.Unlock()
+	return mb.busy == len(mb.workers) && slices.ContainsFunc(mb.queue[mb.popped:], func(m *Message) bool {
+		_, paused := mb.paused[m.From]
+		return m.From != from && !paused
+	})
+}
+
 // watchAnswer has the loop check c as soon as messages are held up. It reports true, and does not watch c, if they
 // already are.
 func (mb *mailbox) watchAnswer(c *call) (heldUp bool) {

@@ -64,8 +64,8 @@ func (m *Message) senderWaits() bool {
 	return !m.acknowledged.Load()
 }
 
-// Taken acknowledges the message now, instead of when the listener returns or Receive is called again. It matters only
-// with Options.Store, and returns when the acknowledgement is stored.
+// Taken acknowledges the message now, instead of when the listener returns. With Options.Store, it returns when the
+// acknowledgement is stored.
 func (m *Message) Taken() {
 	if m.endpoint != nil {
 		m.endpoint.acknowledge(m)

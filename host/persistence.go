@@ -172,8 +172,8 @@ func (ps *persistence) restore(previous *previousRun) error {
 	ps.loop.outbox.last = previous.numbers.msg
 	ps.loop.runtime.lastID.Store(previous.numbers.id + idReserve)
 	if previous.lost > 0 {
-		ps.loop.reportProblem(fmt.Sprintf("store %s: its state has lost its last %d bytes, and any messages in them",
-			dir, previous.lost))
+		ps.loop.runtime.watchers.warnVisibly(fmt.Sprintf(
+			"store %s: its state has lost its last %d bytes, and any messages in them", dir, previous.lost))
 	} else if previous.torn > 0 {
 		ps.loop.reportProblem(fmt.Sprintf("store %s: discarded an incomplete last record of %d bytes", dir,
 			previous.torn))

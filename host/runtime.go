@@ -293,6 +293,7 @@ func (r *Runtime) Domain() string { return r.home.Load().domain }
 // Closed. Without Options.Store it notifies peers and nodes; with a store it saves the state for the next run instead.
 // Listeners may still be running when Close returns.
 func (r *Runtime) Close() error {
+	r.finishListeners()
 	err := r.layers.close()
 	r.closing.Store(true)
 	r.inbox.put(closing)

@@ -51,15 +51,15 @@ type Draft struct {
 
 // A Receipt is the outcome of a successful send.
 type Receipt struct {
-	// Delivered is true if the receiver's listener has the message. It is false if a node accepted the message for a
+	// Delivered is true if the receiver's listener has handled the message. It is false if a node accepted the message for a
 	// receiver that gives no receipt.
 	Delivered bool
 	// Path is the path that the message last took.
 	Path Path
 	// Took is the time from the send until its outcome was known.
 	Took time.Duration
-	// Pending means that the wait ended early so as not to block the calling listener. The message is still in flight:
-	// Sent.Done tells when its outcome is known, and a failure is reported as a Problem.
+	// Pending means that the wait ended early so as not to block the calling listener. Unless the message is a reply,
+	// the receiver has it. Sent.Done tells when its outcome is known, and a failure is reported as a Problem.
 	Pending bool
 }
 
@@ -151,9 +151,9 @@ func failed(err error) *Sent {
 	return s
 }
 
-// Send sends a value (see Draft.Value) from the runtime's own address, and waits until the receiver's listener has the
-// message. For a plain JSON receiver, Send waits only until the node has the message. In a listener, Send may return
-// early; see Receipt.Pending. The error is an *Error.
+// Send sends a value (see Draft.Value) from the runtime's own address, and waits until the receiver's listener has
+// handled it. For a plain JSON receiver, Send waits only until the node has the message. In a listener, Send may return
+// as soon as the receiver has the message; see Receipt.Pending. The error is an *Error.
 func (r *Runtime) Send(ctx context.Context, to string, value any) error {
 	_, err := r.Post(withDeadline(ctx, Draft{To: to, Value: value})).Wait(ctx)
 	return err
@@ -266,7 +266,7 @@ func (p *posted) finish() {
 	if l := p.sent.runtime.loop; p.stall != nil {
 		l.stalls.settled(p)
 		if p.sent.err != nil {
-			l.reportProblem("undelivered message from a listener: " + p.sent.err.Error())
+			l.runtime.watchers.warnVisibly("undelivered message from a listener: " + p.sent.err.Error())
 		}
 	}
 }

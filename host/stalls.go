@@ -1,6 +1,7 @@
 package host
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -25,12 +26,18 @@ const (
 // stuckAfter is how long a paused receiver may take none of its sends before its own messages are handled anyway.
 const stuckAfter = time.Second
 
+// arrivalWait is how long a send that its receiver does not have may hold up a loop.
+// web/src/api/stalls.ts has the same value.
+const arrivalWait = time.Second
+
+var errHoldsUp = errors.New("it has not arrived, and other senders wait for the loop; use Listen, or Reply")
+
 // maxOffline bounds the set of peers known to be offline.
 const maxOffline = 16384
 
 // stalls prevents head-of-line blocking: a slow or absent peer must not hold up a listener that replies to it. The
-// listener's call is released, which means that it returns early while the message stays in flight. The loop owns
-// stalls.
+// listener's call is released, which means that it returns early while the message stays in flight. A send that is no
+// reply is released only once its receiver has it. The loop owns stalls.
 type stalls struct {
 	receivers map[address.Address]*stall
 	offline   map[string]bool // by runtime URL
@@ -51,15 +58,62 @@ type stall struct {
 	stuck    bool
 }
 
-// due reports whether the blocked call c should return early. backlog says whether messages are waiting for the
-// listener that made the call.
-func (s *stalls) due(l *loop, c *call, backlog bool) bool {
-	p := c.posted
-	// With a store, a sender may be waiting for this listener to return before it reads the reply.
+// check ends the blocked call c early if it holds up others, and reports whether it did. backlog says whether messages
+// are waiting for the listener that made the call.
+func (s *stalls) check(l *loop, c *call, backlog bool) bool {
+	// A sender may be waiting for this listener to return before it reads the reply.
 	holdsSender := !c.handling.WantsReply() && c.handling.senderWaits() && time.Since(c.since) >= time.Second
 	if !c.answers() || !backlog && !holdsSender {
 		return false
 	}
+	if !c.posted.reply {
+		parked := c.worker.mailbox.park(c)
+		if parked && !holdsSender && !c.worker.mailbox.waitsFor(c.handling) {
+			return false
+		}
+		if !c.arrived {
+			s.awaitArrival(l, c, parked)
+			return !c.blocked()
+		}
+	}
+	due := s.mayRelease(l, c)
+	if due {
+		s.release(l, c)
+	}
+	return due
+}
+
+// awaitArrival has c checked again once the receiver has its message. If that is overdue and the worker is a loop,
+// it fails c so that other senders can go on.
+func (s *stalls) awaitArrival(l *loop, c *call, parked bool) {
+	to, mb := c.handling.From, c.worker.mailbox
+	if !c.followed {
+		c.followed = true
+		probe := Draft{Deadline: time.Duration(c.posted.event.Deadline) * time.Millisecond}
+		probe.Internal.Done = func(err error) {
+			c.followEnded = true
+			c.arrived = err == nil
+			if c.pausedSender {
+				mb.resume(to)
+			}
+			l.runtime.inbox.put(answerHoldsUp{c})
+		}
+		l.runtime.follow(c.posted, probe)
+	}
+	overdue := s.offline[c.handling.peer] || time.Since(c.since) >= arrivalWait
+	if parked || !overdue || !mb.keepsOthersWaiting(to) {
+		return
+	}
+	if !c.followEnded { // the receiver's next message would hold up the others again
+		c.pausedSender = true
+		mb.pause(to)
+	}
+	l.outbox.abandon(c.posted, &Error{Code: Deadlock, To: to, Maybe: true, Err: errHoldsUp})
+}
+
+// mayRelease reports whether the listener could send more after c without losing messages.
+func (s *stalls) mayRelease(l *loop, c *call) bool {
+	p := c.posted
 	stalled := s.receivers[p.event.To]
 	if stalled == nil {
 		stalled = &stall{}

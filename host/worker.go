@@ -15,6 +15,8 @@ import (
 type worker struct {
 	mailbox *mailbox
 	manual  bool          // the worker calls Receive, so the runtime cannot tell when it has finished a message
+	replace func()        // runs another worker with the same listener; nil for a loop of the application
+	retired bool          // it has given its turn to a parked worker, and ends
 	message *Message      // the message being handled; guarded by the mailbox's lock, like the fields below
 	began   uint64        // the value of mailbox.begun for that message
 	sender  *atomic.Int32 // the counter of that message in the senderFilter

@@ -198,7 +198,7 @@ var deliveryStatuses = map[host.Code]int{
 	host.NotFound: 404, host.NoListener: 404, host.Refused: 403, host.NotBound: 403, host.NoPeerConnection: 403,
 	host.BadAddress: 400, host.UnsupportedAddress: 400, host.UnsupportedPayload: 400, host.TooBig: 413,
 	host.TooMany: 429, host.Expired: 504, host.NoAnswer: 504, host.NoSuchRuntime: 504, host.SessionReset: 502,
-	host.ReceiverFull: 503,
+	host.ReceiverFull: 503, host.ListenerFailed: 502,
 }
 
 // deliveryFailure translates a runtime's error. ended is why the caller's login has ended, or nil.

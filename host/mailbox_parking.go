@@ -1,0 +1,66 @@
+package host
+
+import "time"
+
+// This file lets the messages of other senders begin while a listener waits for a send to its own sender. The waiting
+// worker is parked: it gives its turn to a new worker, and takes a turn back before its send returns. So no more
+// listener calls execute at once than the concurrency allows.
+
+// maxUnparkWait is how long a send waits for a turn. The call that has the turn may need a lock that the sender holds.
+const maxUnparkWait = time.Second
+
+// park gives away the turn of the worker that is blocked in c. It reports false for a loop over Messages, which no
+// other worker can continue.
+func (mb *mailbox) park(c *call) bool {
+	if c.worker.replace == nil {
+		return false
+	}
+	mb.orderBy(bySender)
+	mb.mu.Lock()
+	defer mb.mu.Unlock()
+	if c.parked || c.returning {
+		return true
+	}
+	c.parked = true
+	handedOver := mb.handOverTurn()
+	if !handedOver {
+		go c.worker.replace()
+	}
+	return true
+}
+
+// unpark waits for a turn if the worker was parked during c.
+func (mb *mailbox) unpark(c *call, closed <-chan struct{}) {
+	mb.mu.Lock()
+	c.returning = true
+	if !c.parked {
+		mb.mu.Unlock()
+		return
+	}
+	turn := make(chan struct{})
+	mb.unparking = append(mb.unparking, turn)
+	mb.mu.Unlock()
+	mb.wake()
+	select {
+	case <-turn:
+	case <-closed:
+	case <-time.After(maxUnparkWait):
+	}
+}
+
+// handOverTurn gives the caller's turn to a worker that waits for one, if there is any. The caller holds mu.
+func (mb *mailbox) handOverTurn() bool {
+	if len(mb.unparking) == 0 {
+		return false
+	}
+	close(mb.unparking[0])
+	mb.unparking = mb.unparking[1:]
+	return true
+}
+
+// waitsFor reports whether later messages of m's sender wait until m is handled.
+func (mb *mailbox) waitsFor(m *Message) bool {
+	mb.mu.Lock()
+	defer mb.mu.Unlock()
+	return len(mb.behind[m.key]) > 0
+}
