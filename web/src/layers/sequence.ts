@@ -32,14 +32,17 @@ const loads = new WeakMap<Port, Map<string, Load>>();
 export class Sequence {
   readonly #port: Port;
   readonly #held: ((force: boolean) => boolean)[] = [];
+  readonly #holds: boolean;
   #lane = 0;
   #inFlight = 0;
   #unsent = 0;
   #peer = "";
   #load: Load | undefined;
 
-  constructor(port: Port) {
+  /** Without `holds`, a message that would have to wait for another lane is posted at once, in the current one. */
+  constructor(port: Port, holds = true) {
     this.#port = port;
+    this.#holds = holds;
   }
 
   request(message: Outgoing): ReturnType<Port["request"]> {
@@ -51,7 +54,7 @@ export class Sequence {
   }
 
   #add<T>(message: Outgoing, post: (message: Outgoing) => Promise<T>): Promise<T> {
-    const posted = this.#held.length === 0 ? this.#tryPost(message, post) : undefined;
+    const posted = this.#held.length === 0 ? this.#tryPost(message, post, !this.#holds) : undefined;
     if (posted) return posted;
     // An application's deadline or signal ends the wait, and the port then fails the message.
     const { fixed, deadline = 0, signal } = message;

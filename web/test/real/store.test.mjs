@@ -94,6 +94,18 @@ test("a message survives many restarts without a node", async (t) => {
   assert.deepEqual(await received, [1, 2]);
 });
 
+test("every pending queue send is stored", async (t) => {
+  const store = memoryStore();
+  const offline = await open(t, "ws://localhost:1/ws", { store, domain: "localhost" });
+  const jobs = Array.from({ length: 300 }, (_, number) => `${number} `.repeat(20));
+  for (const job of jobs) offline.queue("stored-jobs").send(job, { deadline: 300_000 }).catch(() => {});
+  await offline.close();
+  const got = collect(jobs.length);
+  await (await node.join(t)).queue("stored-jobs").consume(({ value }) => got.add(value));
+  assert.equal((await open(t, node.url, { store })).restored.length, jobs.length);
+  assert.deepEqual(await got, jobs);
+});
+
 test("nothing leaves when a write fails", async (t) => {
   const records = new Map();
   const store = memoryStore(records);
