@@ -163,7 +163,7 @@ class Startup {
     return acceptance === false || (acceptance !== true && acceptance.code === "no-message-node");
   }
 
-  readonly #warn = (warning: Warning): void => this.#emitter.emit("warning", warning);
+  readonly #warn = (warning: Warning): void => this.#emitter.warn(warning);
 
   #dial(opening: Promise<Opening>): FirstStub {
     const first = new FirstStub({

@@ -86,6 +86,11 @@ export class CycleDetector {
     }
   }
 
+  /** Sends a probe behind the message of a call. The receiver acknowledges it without waiting for a listener. */
+  follow({ from, to, call: { lane, wish } }: Pending, probe: Probe | null, deadline?: number): Promise<unknown> {
+    return this.#sender.send(from, to, probe, { deadline, lane, wish }, { id: probeId, code: 100, automatic: true });
+  }
+
   #break(run: Run, victim: Pending, cycle: Hop[], calls: Pending[]): void {
     const overdue = ({ call }: Pending): boolean => performance.now() - (call.waitingSince ?? Infinity) >= breakAfter;
     if (victim.id !== undefined) {
@@ -101,7 +106,7 @@ export class CycleDetector {
 
   #forward(run: Run, posted: Pending, path: Hop[], ttl: number): void {
     if (ttl <= 0 || path.length >= maxPath || ++this.#budget(posted).sent > maxProbesPerInterval) return;
-    const { from, to, id, call } = posted;
+    const { id } = posted;
     const hop: Hop = {
       at: run.inbox.address,
       call: this.#token(posted),
@@ -109,8 +114,7 @@ export class CycleDetector {
       sure: surelyWaitsFor(run, posted),
     };
     const probe: Probe = { probe: 1, request: id ?? 0, ttl, path: [...path, hop] };
-    const options = { deadline: probeDeadline, lane: call.lane, wish: call.wish };
-    this.#sender.send(from, to, probe, options, { id: probeId, code: 100, automatic: true }).catch(() => undefined);
+    this.follow(posted, probe, probeDeadline).catch(() => undefined);
   }
 
   #token(posted: Pending): string {

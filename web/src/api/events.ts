@@ -14,6 +14,9 @@ export interface RuntimeEvents<Received = Message> extends CoreEvents {
 
 type Handler<T> = (event: T) => unknown;
 
+// Lost data and a hanging program must not go unseen.
+const printedCodes = ["missed", "undelivered", "session-not-kept", "slow-handler", "name-taken"];
+
 /** Calls whoever wants to hear of something. */
 export class Emitter {
   readonly listeners = new Set<readonly [name: string, handler: Handler<never>]>();
@@ -30,6 +33,12 @@ export class Emitter {
   forgetNodes(): void {
     this.#nodes.clear();
   }
+
+  /** Emits a warning. One that reports a loss or a wait is printed if it has no handler. */
+  readonly warn = (warning: RuntimeEvents["warning"]): void => {
+    if (printedCodes.includes(warning.code)) this.warnVisibly(warning);
+    else this.emit("warning", warning);
+  };
 
   /** Emits a warning, and prints it if it has no handler. */
   warnVisibly(warning: RuntimeEvents["warning"]): void {

@@ -25,7 +25,10 @@ const end = { done: true, value: undefined } as const;
 
 export const listenOptions: OptionNames<ListenOptions> = { concurrency: true };
 
-/** Handles a message. If it returns a promise, the message counts as handled when that settles. */
+/**
+ * Handles a message. If it returns a promise, the message counts as handled when that resolves. If it throws or rejects,
+ * the sender gets `listener-failed`.
+ */
 export type Listener<Received = Message> = (message: Received) => unknown;
 
 /** What an inbox needs from its runtime. */
@@ -56,6 +59,7 @@ export class Inbox {
   readonly queue = new KeyedQueue<Delivery>(({ message }) => message.from);
   readonly #hooks: InboxHooks;
   readonly #running: Run[] = [];
+  readonly #parked = new Set<Run>();
   readonly #loops: Run[] = [];
   readonly #readers: ((delivery?: Delivery) => void)[] = [];
   #listeners: readonly Listener[] = [];
@@ -80,6 +84,30 @@ export class Inbox {
   /** Whether a listener is running, or may yet respond to a request. */
   get busy(): boolean {
     return this.runs.length > 0 || !!this.#openRequests?.any;
+  }
+
+  /** Whether a run is a call of the listeners, and not an iteration of a loop. */
+  canPark(run: Run): boolean {
+    return !this.#loops.includes(run);
+  }
+
+  isParked(run: Run): boolean {
+    return this.#parked.has(run);
+  }
+
+  /** Stops counting a run towards `concurrency`. Its sender's later messages still wait for it. */
+  park(run: Run): void {
+    this.#parked.add(run);
+    this.queue.lock(run.delivery);
+    this.drain();
+  }
+
+  unpark(run: Run): void {
+    this.#parked.delete(run);
+  }
+
+  get #hasRoom(): boolean {
+    return this.#running.length - this.#parked.size < this.concurrency;
   }
 
   push(delivery: Delivery): void {
@@ -189,7 +217,7 @@ export class Inbox {
   drain(): void {
     if (this.#draining) return;
     this.#draining = true;
-    while (this.#running.length < this.concurrency && this.#listeners.length + this.#readers.length > 0) {
+    while (this.#hasRoom && this.#listeners.length + this.#readers.length > 0) {
       const delivery = !this.#hooks.paused() && this.queue.take();
       if (!delivery) break;
       if (this.#listeners.length > 0) {
@@ -214,7 +242,7 @@ export class Inbox {
     if (queue.size === 0 || this.#hooks.paused()) return undefined;
     if (runs === this.#loops) return this.#readers.length === 0 ? runs.at(-1) : undefined;
     const ofSender = runs.find((run) => queue.waitsFor(run.delivery));
-    return ofSender ?? (runs.length >= this.concurrency ? runs.at(-1) : undefined);
+    return ofSender ?? (this.#hasRoom ? undefined : runs.at(-1));
   }
 
   #run(delivery: Delivery): void {
@@ -232,30 +260,38 @@ export class Inbox {
       this.drain();
     };
     pending.then(done, (cause) => {
-      this.#failed(cause);
+      this.#failed(run, cause);
       done();
     });
   }
 
   #finish(delivery: Delivery, run: Run): void {
     endRun(this.#running, run);
+    this.unpark(run);
     this.queue.finish(delivery);
-    this.#hooks.answer(delivery);
-    this.#noteIfOpen(delivery);
+    const { message } = delivery;
+    // A refusal could overtake the response that was already given.
+    const refusal = run.failed && !message.answered ? "listener-failed" : undefined;
+    this.#hooks.answer(delivery, refusal);
+    if (!refusal) this.#noteIfOpen(delivery);
+    else if (message.plain && message.wantsReply) void message.reply(refusal, { code: 500 }); // it has no session
   }
 
-  readonly #failed = (cause: unknown): void => this.#hooks.failed(this, cause);
+  #failed(run: Run, cause: unknown): void {
+    run.failed = true;
+    this.#hooks.failed(this, cause);
+  }
 
-  readonly #callListeners = ({ delivery }: Run): Promise<unknown> | undefined => {
+  readonly #callListeners = (run: Run): Promise<unknown> | undefined => {
     let pending: Promise<unknown> | undefined;
     for (const listener of this.#listeners) {
       try {
-        const result = listener(delivery.message) as PromiseLike<unknown> | undefined;
+        const result = listener(run.delivery.message) as PromiseLike<unknown> | undefined;
         if (typeof result?.then !== "function") continue;
         const own = Promise.resolve(result);
-        pending = pending ? Promise.all([pending.catch(this.#failed), own.catch(this.#failed)]) : own;
+        pending = pending ? Promise.all([pending, own].map((one) => one.catch(this.#failed.bind(this, run)))) : own;
       } catch (cause) {
-        this.#failed(cause);
+        this.#failed(run, cause);
       }
     }
     return pending;

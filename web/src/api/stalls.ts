@@ -1,9 +1,9 @@
 import { startTimer, type Timer } from "../base/async.ts";
-import type { Warning } from "../base/errors.ts";
+import { HyrouteError, type Warning } from "../base/errors.ts";
 import type { Message } from "../base/message.ts";
 import type { Sent } from "../base/options.ts";
 import type { Outbox, Posted } from "../core/outbox.ts";
-import type { Run } from "../core/run.ts";
+import { outsideRun, type Run } from "../core/run.ts";
 import { CycleDetector } from "./cycles.ts";
 import { DetachedSends } from "./detached.ts";
 import type { Inbox } from "./inbox.ts";
@@ -14,6 +14,8 @@ const checkInterval = 50;
 // How long an answer holds up other messages if resolving it early may do harm.
 const doubtfulWait = 100;
 const senderWait = 1000;
+// How long a send that its receiver does not have may hold up a loop. host/stalls.go has the same value.
+const arrivalWait = 1000;
 const probeAfter = 250;
 const maxGonePeers = 4096;
 const largestMessage = 16 << 20;
@@ -25,6 +27,7 @@ const resolved = Promise.resolve();
 export class StallMonitor {
   /** Inboxes that have a run in progress, or had one since the last check. */
   readonly inboxes = new Set<Inbox>();
+  readonly #outbox: Outbox;
   readonly #detached: DetachedSends;
   readonly #detector: CycleDetector;
   // The asynchronous runs in progress, by the sender of their message.
@@ -39,6 +42,7 @@ export class StallMonitor {
   #timer: Timer | undefined;
 
   constructor(outbox: Outbox, sender: Sender, warn: (warning: Warning) => void) {
+    this.#outbox = outbox;
     this.#detached = new DetachedSends(warn);
     this.#detector = new CycleDetector(this, outbox, sender);
   }
@@ -196,19 +200,71 @@ export class StallMonitor {
     if (!isPending(posted) || !isAnswer(run, posted)) return;
     const gone = this.#gone.has((posted.call.replyTo ?? run.delivery.message).peer);
     if (!this.#holdsUp(run, posted, waited, gone)) return;
+    if (!posted.call.replyTo) {
+      const inbox = run.inbox as Inbox;
+      const parked = this.#park(run, posted);
+      if (parked && !inbox.queue.waitsFor(run.delivery) && !this.#blocksSender(run, posted, waited, gone)) return;
+      if (!posted.call.arrived) {
+        const overdue = waited >= arrivalWait || (gone && surelyWaitsFor(run, posted));
+        this.#awaitArrival(run, posted, waited, overdue && !parked);
+        return;
+      }
+    }
     if (!gone && !this.#mayDetach(run, posted, waited)) return;
     run.hasDetached = true;
     this.#detached.add(posted);
     if (!gone) this.#detached.pauseIfFull(posted.to, run.inbox as Inbox);
   }
 
+  /** Lets the messages of other senders begin while a send is pending. False for a loop, which cannot do that. */
+  #park(run: Run, posted: Pending): boolean {
+    const inbox = run.inbox as Inbox;
+    if (!inbox.canPark(run)) return false;
+    if (inbox.isParked(run)) return true;
+    const unparking =
+      <T>(settle: (result: T) => void) =>
+      (result: T): void => {
+        inbox.unpark(run);
+        settle(result);
+      };
+    posted.resolve = unparking(posted.resolve);
+    posted.reject = unparking(posted.reject);
+    outsideRun(() => inbox.park(run));
+    return true;
+  }
+
+  // A send resolves only once its receiver has it. If it is overdue, it fails so that other senders can go on.
+  #awaitArrival(run: Run, posted: Pending, waited: number, overdue: boolean): void {
+    const { call, to } = posted;
+    const inbox = run.inbox as Inbox;
+    call.probe ??= this.#detector.follow(posted, null, call.deadline).then(
+      () => {
+        call.arrived = true;
+        if (!run.done) this.#unblock(run, posted, Math.max(waited, doubtfulWait));
+      },
+      () => undefined, // the send fails too
+    );
+    if (!overdue || !inbox.queue.hasOthersThan(to)) return;
+    const text = `send to ${to}: it has not arrived, and other senders wait for the loop; use a listener, or reply`;
+    this.#outbox.cancel(posted, new HyrouteError("deadlock", text, { maybe: true }));
+    // The receiver's next message would hold up the others again.
+    inbox.queue.pause(to);
+    void call.probe.then(() => {
+      inbox.queue.resume(to);
+      inbox.drain();
+    });
+  }
+
   #holdsUp(run: Run, posted: Pending, waited: number, gone: boolean): boolean {
+    if (run.inbox.queue.size === 0) return this.#blocksSender(run, posted, waited, gone);
+    return surelyWaitsFor(run, posted) || gone || waited >= doubtfulWait || this.#awaitSends.has(run.inbox);
+  }
+
+  // The message's sender may not listen until its own send has resolved.
+  #blocksSender(run: Run, posted: Pending, waited: number, gone: boolean): boolean {
     const { message, delivery } = run.delivery;
-    const sure = surelyWaitsFor(run, posted);
-    if (run.inbox.queue.size > 0) return sure || gone || waited >= doubtfulWait || this.#awaitSends.has(run.inbox);
-    // Without a backlog only the message's sender can be held up: it may not listen until its send has resolved.
-    const blocksSender = sure && delivery > 0 && !message.wantsReply && posted.to === message.from;
-    return blocksSender && (gone || waited >= senderWait || this.#detached.has(posted.to));
+    const waits = surelyWaitsFor(run, posted) && delivery > 0 && !message.wantsReply && posted.to === message.from;
+    return waits && (gone || waited >= senderWait || this.#detached.has(posted.to));
   }
 
   // A run that streams more than the receiver's queue holds has to wait, or it would lose messages.

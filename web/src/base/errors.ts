@@ -23,6 +23,7 @@ const texts: Partial<Record<string, string>> = {
   "not-encrypted": "one side requires encryption, and the other side or the node does not offer it",
   "pin-mismatch": "the name belongs to another runtime than the one in the pins option",
   "receiver-full": "the receiver has reached its limit of peers and lanes; try again later",
+  "listener-failed": "the receiver's listener threw, or had not finished when its runtime closed",
   "no-peer-connection": "the policy requires a direct connection and there is none",
 };
 

@@ -22,7 +22,8 @@ export type Code =
   | "not-encrypted" // one side requires encryption, and it is not possible
   | "pin-mismatch" // a pinned name belongs to another runtime
   | "receiver-full" // the receiver has reached its limit of peers and lanes
-  | "deadlock" // listeners are waiting for each other's responses
+  | "listener-failed" // the receiver's listener threw
+  | "deadlock" // listeners wait for each other's responses, or a send holds up a listener's other senders
   | "declined" // the receiver refused a stream
   | "interrupted" // a stream ended before it was complete
   | "name-taken" // another runtime has registered the name

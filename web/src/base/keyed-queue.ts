@@ -36,6 +36,11 @@ export class KeyedQueue<T> {
     if (!this.#paused.has(key)) this.#paused.set(key, undefined);
   }
 
+  /** Whether an item has another key, which is not paused. */
+  hasOthersThan(key: unknown): boolean {
+    return this.list().some((item) => this.#keyOf(item) !== key && !this.#paused.has(this.#keyOf(item)));
+  }
+
   resume(key: unknown): void {
     const first = this.#paused.get(key);
     this.#paused.delete(key);

@@ -117,6 +117,11 @@ export class Message<T = any, Response = any, Progress = any> {
     return toRaw(this).#envelope.source?.peer;
   }
 
+  /** Whether it came as plain JSON. @internal */
+  get plain(): boolean {
+    return toRaw(this).#envelope.plain;
+  }
+
   /** Whether this request has had its final response. @internal */
   get answered(): boolean {
     return toRaw(this).#answered;

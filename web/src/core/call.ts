@@ -37,6 +37,10 @@ export interface Call extends Head {
   cancelTimer?: () => void;
   /** When the call was first seen to keep a listener waiting. */
   waitingSince?: number;
+  /** Of a send that holds up a listener: the probe behind it, which settles when the receiver has both. */
+  probe?: Promise<unknown>;
+  /** That probe was delivered. */
+  arrived?: boolean;
   /** The caller's promise was resolved early. */
   detached?: boolean;
   /** Explains a timeout by the wait cycle that the call is part of, if any. */

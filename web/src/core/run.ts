@@ -29,6 +29,8 @@ export interface Run {
   /** Every call that this run makes is attributed to it, whatever it awaited before. */
   tracked: boolean;
   done: boolean;
+  /** A listener threw. */
+  failed: boolean;
   /** The outbox's records of its calls, and of the answers to its sender that it may have made. */
   calls: object[] | undefined;
   /** One of its answers was resolved early. */
@@ -102,6 +104,7 @@ export function startRun(inbox: Inbox, delivery: Delivery): Run {
     number: lastRun,
     tracked: false,
     done: false,
+    failed: false,
     calls: undefined,
     hasDetached: false,
     ended: undefined,
@@ -114,6 +117,16 @@ export function finishRun(run: Run): void {
   run.calls = undefined;
   run.ended?.();
   untrackRun(run);
+}
+
+export function whenFinished(run: Run): Promise<void> {
+  const { ended } = run;
+  return new Promise((resolve) => {
+    run.ended = () => {
+      ended?.();
+      resolve();
+    };
+  });
 }
 
 /** Stops following a run across `await`, so that a listener that never returns does not keep a closed runtime alive. */

@@ -62,6 +62,7 @@ for (const [style, serve] of Object.entries(styles)) {
   describe(style, () => {
     for (const call of ["request", "send"]) {
       for (const [name, answer] of Object.entries(answers)) {
+        if (style === "loop" && name === "a send") continue; // it waits until the client has the message
         test(`${name} to a ${call} makes the next message wait for no event`, async (t) => {
           const [server, ...clients] = await several(t, 4);
           for (const client of clients) {
@@ -79,6 +80,41 @@ for (const [style, serve] of Object.entries(styles)) {
         });
       }
     }
+
+    test("a send succeeds only when its receiver has it, and other clients go on meanwhile", async (t) => {
+      const [server, other] = await several(t, 2);
+      const slow = await freezable(t);
+      const results = [];
+      const both = collect(2);
+      slow.runtime.on("message", ignore);
+      for (const number of [1, 2]) slow.runtime.send(server.address, number).catch(ignore);
+      await queued(server, 2);
+      slow.freeze();
+      serve(server, async (m) => {
+        if (m.wantsReply) return m.reply("served");
+        results.push(await server.send(m.from, "voucher").then(() => "success", ({ code }) => code));
+        both.add();
+      });
+      for (let i = 0; i < 3; i++) assert.equal((await other.request(server.address, i)).value, "served");
+      const failed = style === "loop" ? ["deadlock"] : [];
+      assert.deepEqual(results, failed);
+      slow.thaw();
+      await both;
+      assert.equal(results[1], "success");
+    });
+
+    test("a send to a client that has left fails", async (t) => {
+      const [server, client] = await several(t, 2);
+      const result = collect();
+      const left = collect();
+      server.on("presence", ({ status }) => status !== "live" && left.add());
+      client.send(server.address, "question").catch(ignore);
+      await queued(server, 1);
+      await client.close();
+      await left;
+      serve(server, (m) => server.send(m.from, "voucher", { deadline: 1500 }).then(result.add, result.add));
+      assert.ok((await result)[0] instanceof Error);
+    });
 
     test("a client that takes no answers delays only its own requests, and loses none", async (t) => {
       const [server, other] = await several(t, 2);
@@ -200,12 +236,15 @@ test("a listener that sends to the sender after other work holds up nobody, even
   for (const client of clients) client.on("message", ignore);
   for (const client of clients) client.send(server.address, "question").catch(ignore);
   await queued(server, clients.length);
+  let begun = 0;
   server.on("message", async (m) => {
+    begun++;
     await tick();
-    finished.add(await new Promise((done) => job.add({ to: m.from, done })));
+    const { outcome } = await new Promise((done) => job.add({ to: m.from, done }));
+    finished.add({ outcome, begun });
   });
   // The first send shows that the listener awaits it.
-  assert.equal((await finished)[1].outcome, "taken");
+  assert.deepEqual((await finished)[1], { outcome: "delivered", begun: 3 });
 });
 
 test("a reply that its listener ignores keeps its real result", async (t) => {
