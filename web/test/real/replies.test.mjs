@@ -92,7 +92,12 @@ for (const [style, serve] of Object.entries(styles)) {
       slow.freeze();
       serve(server, async (m) => {
         if (m.wantsReply) return m.reply("served");
-        results.push(await server.send(m.from, "voucher").then(() => "success", ({ code }) => code));
+        results.push(
+          await server.send(m.from, "voucher").then(
+            () => "success",
+            ({ code }) => code,
+          ),
+        );
         both.add();
       });
       for (let i = 0; i < 3; i++) assert.equal((await other.request(server.address, i)).value, "served");

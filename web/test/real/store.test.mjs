@@ -98,7 +98,11 @@ test("every pending queue send is stored", async (t) => {
   const store = memoryStore();
   const offline = await open(t, "ws://localhost:1/ws", { store, domain: "localhost" });
   const jobs = Array.from({ length: 300 }, (_, number) => `${number} `.repeat(20));
-  for (const job of jobs) offline.queue("stored-jobs").send(job, { deadline: 300_000 }).catch(() => {});
+  for (const job of jobs)
+    offline
+      .queue("stored-jobs")
+      .send(job, { deadline: 300_000 })
+      .catch(() => {});
   await offline.close();
   const got = collect(jobs.length);
   await (await node.join(t)).queue("stored-jobs").consume(({ value }) => got.add(value));
