@@ -100,9 +100,9 @@ func TestARefusalNamesTheRightThatAllowsTheCall(t *testing.T) {
 func TestAClientThatDoesNotAnswerIsUnconfirmed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := startInBubble(t, server.Config{Settings: withLogins()})
-		got := make(chan string)
+		got := make(chan string, 1) // the listener blocks with the second message
 		s.device(host.Options{Name: "ann"}, got)
-		s.admin().call("POST users/ann/send", "1").is(200, `"received":1`) // and the listener blocks
+		s.admin().call("POST users/ann/send", "1").is(200, `"received":1`)
 		s.admin().call("POST users/ann/send", "2").is(200, `"received":0,"unconfirmed":1`).after(10 * time.Second)
 		<-got // before the device closes, or its listener may never get the second message
 		<-got
