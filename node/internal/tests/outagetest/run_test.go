@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,7 +24,8 @@ const before, during, after = "before", "during", "after"
 type run struct {
 	t                *testing.T
 	sender, receiver *host.Runtime
-	failure          error // of the send during the outage
+	failure          error       // of the send during the outage
+	hangs            atomic.Bool // the handlers that begin now never return
 
 	mu       sync.Mutex
 	arrivals map[string]int
@@ -32,7 +34,7 @@ type run struct {
 
 func play(t *testing.T, w way, o outage) *run {
 	config := server.Config{Listen: "127.0.0.1:8080"}
-	if o.durable {
+	if o.restart {
 		config.DataDir = t.TempDir()
 	}
 	node := bubble.Start(t, config)
@@ -103,7 +105,17 @@ func (r *run) watchMissed() {
 	}()
 }
 
+func (r *run) wasWarned() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.warnings) > 0
+}
+
 func (r *run) receive(text string) {
+	if r.hangs.Load() {
+		<-r.t.Context().Done()
+		return
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.arrivals[text]++

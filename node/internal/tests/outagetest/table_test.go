@@ -15,16 +15,14 @@ import (
 // An outage is what happens while the receiver is offline.
 type outage struct {
 	lasts   time.Duration
-	restart bool
-	durable bool // NATS cannot run in a bubble, so such an outage takes real time
+	restart bool // needs storage, and NATS cannot run in a bubble, so such an outage takes real time
 }
 
 var outages = map[string]outage{
-	"3 s offline":               {lasts: 3 * time.Second},
-	"A minute":                  {lasts: time.Minute},
-	"An hour":                   {lasts: time.Hour},
-	"The node restarts":         {restart: true},
-	"It restarts with `--data`": {restart: true, durable: true},
+	"3 s offline":       {lasts: 3 * time.Second},
+	"A minute":          {lasts: time.Minute},
+	"An hour":           {lasts: time.Hour},
+	"The node restarts": {restart: true},
 }
 
 func TestOutagesMatchTheManual(t *testing.T) {
@@ -40,7 +38,7 @@ func TestOutagesMatchTheManual(t *testing.T) {
 	})
 }
 
-func TestDurableRestartsMatchTheManual(t *testing.T) {
+func TestRestartsMatchTheManual(t *testing.T) {
 	tier.Integration(t)
 	eachCell(t, true, func(t *testing.T, w way, o outage, want string) {
 		t.Parallel()
@@ -50,8 +48,8 @@ func TestDurableRestartsMatchTheManual(t *testing.T) {
 	})
 }
 
-// eachCell runs a subtest for each cell of the durable columns, or of the others.
-func eachCell(t *testing.T, durable bool, check func(t *testing.T, w way, o outage, want string)) {
+// eachCell runs a subtest for each cell of the column with a restart, or of the others.
+func eachCell(t *testing.T, restart bool, check func(t *testing.T, w way, o outage, want string)) {
 	table := readTable(t)
 	if len(table) != len(ways)+1 || len(table[0]) != len(outages)+1 {
 		t.Fatalf("want a table of %d ways and %d outages, got %q", len(ways), len(outages), table)
@@ -63,7 +61,7 @@ func eachCell(t *testing.T, durable bool, check func(t *testing.T, w way, o outa
 			if !knownWay || !knownOutage {
 				t.Fatalf("no test plays the row %q in the column %q", row[0], heading)
 			}
-			if o.durable == durable {
+			if o.restart == restart {
 				t.Run(row[0]+"/"+heading, func(t *testing.T) { check(t, w, o, row[i+1]) })
 			}
 		}

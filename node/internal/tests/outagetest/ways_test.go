@@ -1,7 +1,6 @@
 package outagetest
 
 import (
-	"errors"
 	"io"
 	"strings"
 	"time"
@@ -14,8 +13,9 @@ type sendFunc func(text string) error
 
 // A way is a row of the table.
 type way struct {
-	open           func(*run) sendFunc // sets up both clients
-	awaitsReceiver bool                // a send does not return while the receiver is offline, unless it fails
+	open             func(*run) sendFunc // sets up both clients
+	awaitsReceiver   bool                // a send does not return while the receiver is offline, unless it fails
+	endsWithReceiver bool                // the receiver's next run is owed nothing, or asks for it by itself
 }
 
 var ways = map[string]way{
@@ -23,9 +23,9 @@ var ways = map[string]way{
 	"Message with a `deadline` of 2 h": {open: messages(2 * time.Hour), awaitsReceiver: true},
 	"Request":                          {open: requests, awaitsReceiver: true},
 	"Stream":                           {open: streams, awaitsReceiver: true},
-	"Room":                             {open: room},
-	"Room's log":                       {open: roomLog},
-	"Topic":                            {open: topic(host.ConsumeOptions{})},
+	"Room":                             {open: room, endsWithReceiver: true},
+	"Room's log":                       {open: roomLog, endsWithReceiver: true},
+	"Topic":                            {open: topic(host.ConsumeOptions{}), endsWithReceiver: true},
 	"Topic, `durable` subscription":    {open: topic(host.ConsumeOptions{Durable: "mine"})},
 	"Queue":                            {open: queue},
 	"Publish address":                  {open: publishAddress},
@@ -95,13 +95,8 @@ func roomLog(r *run) sendFunc {
 	return func(text string) error { return writing.Append(r.t.Context(), text) }
 }
 
-// follow reads a log, and starts again if the log was lost.
 func follow(r *run, log *host.RoomLog) {
 	for item, err := range log.Read(r.t.Context(), host.RoomLogReadOptions{}) {
-		if errors.Is(err, &host.Error{Code: host.Refused, Reason: "log-lost"}) {
-			r.warn("log-lost")
-			go follow(r, log)
-		}
 		if err == nil && item.Type == host.LogEntry {
 			r.receive(item.Text())
 		}
