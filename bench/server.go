@@ -32,8 +32,9 @@ var servers = map[string]func(s settings, host string, port int) []string{
 }
 
 func hyrouteNode(s settings, host string, port int) []string {
-	const anonymous = "HYROUTE_ANONYMOUS=true" // not a flag, which a release that is compared may lack
-	return []string{"env", anonymous, s.hyroute, "serve", "--listen", hostPort(host, port), "--web", s.web}
+	// These are not flags, which a release that is compared may lack.
+	const anonymous, memory = "HYROUTE_ANONYMOUS=true", "HYROUTE_MEMORY=true"
+	return []string{"env", anonymous, memory, s.hyroute, "serve", "--listen", hostPort(host, port), "--web", s.web}
 }
 
 // own is a server within this program.

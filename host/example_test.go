@@ -14,7 +14,7 @@ import (
 
 // exampleNode stands in for `hyroute serve`.
 func exampleNode() *server.Server {
-	node, err := server.Start(server.Config{Listen: "127.0.0.1:0"})
+	node, err := server.Start(server.Config{InMemory: true, Listen: "127.0.0.1:0"})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -32,7 +32,7 @@ func exampleClient(node *server.Server, options host.Options) *host.Runtime {
 
 func Example() {
 	ctx := context.Background()
-	node, err := server.Start(server.Config{Listen: "127.0.0.1:0"}) // or `hyroute serve`
+	node, err := server.Start(server.Config{InMemory: true, Listen: "127.0.0.1:0"}) // or `hyroute serve`
 	if err != nil {
 		log.Fatal(err)
 	}

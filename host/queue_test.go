@@ -19,7 +19,7 @@ import (
 // serve starts a whole node with a YAML configuration, and returns its URL.
 func serve(t *testing.T, config string) string {
 	t.Helper()
-	s, err := server.Start(server.Config{Listen: "127.0.0.1:0", Settings: readConfig(t, config)})
+	s, err := server.Start(server.Config{InMemory: true, Listen: "127.0.0.1:0", Settings: readConfig(t, config)})
 	host.Check(t, err)
 	t.Cleanup(s.Close)
 	return s.URL()

@@ -40,7 +40,7 @@ func (all players) call(function string, arguments ...any) {
 
 // startPlayers returns when positions flow on the intended paths. The processes end with the sandbox.
 func startPlayers(ctx context.Context, network *wan.Network, subjects []string) (all players) {
-	check(exec.Command("../bin/hyroute", "serve", "--no-web", "--anonymous", "--listen", nodeAddress).Start())
+	check(exec.Command("../bin/hyroute", "serve", "--no-web", "--memory", "--anonymous", "--listen", nodeAddress).Start())
 	go func() { check(relay.Serve(ctx, relayAddress)) }()
 	check(lan.Listening(ctx, nodeAddress))
 	for index, client := range network.Clients {

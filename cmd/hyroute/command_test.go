@@ -25,6 +25,12 @@ import (
 
 var check = testbed.Check
 
+// TestMain keeps the nodes of tests that name no storage from sharing a folder in the checkout.
+func TestMain(m *testing.M) {
+	os.Setenv("HYROUTE_MEMORY", "true")
+	os.Exit(m.Run())
+}
+
 // running is a command that was started.
 type running struct {
 	lines  chan string // of its standard output

@@ -45,10 +45,11 @@ func serveCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			inDefaultFolder := chooseStorage(&config, c.Flags())
 			if o.check {
 				return checkNode(config, c.OutOrStdout())
 			}
-			return runNode(c, config)
+			return runNode(c, config, inDefaultFolder)
 		},
 	}
 	o.flags(c)
@@ -67,12 +68,17 @@ func checkNode(config server.Config, out io.Writer) error {
 	return err
 }
 
-func runNode(c *cobra.Command, config server.Config) error {
+func runNode(c *cobra.Command, config server.Config, inDefaultFolder bool) (err error) {
 	ctx := c.Context()
 	reload, stop := reloadSignals() // before the node starts, because an unhandled SIGHUP would kill it
 	defer stop()
 	config.ManageMemory = true
-	s, err := server.StartContext(ctx, config)
+	var s *server.Server
+	if inDefaultFolder {
+		s, err = startInDefaultFolder(ctx, &config)
+	} else {
+		s, err = server.StartContext(ctx, config)
+	}
 	if err != nil && ctx.Err() != nil {
 		return nil
 	}
@@ -80,9 +86,6 @@ func runNode(c *cobra.Command, config server.Config) error {
 		return listenProblem(err)
 	}
 	defer s.Close()
-	if config.DataDir == "" && config.NATS == nil {
-		config.Logger.Warn("queues and topics are in memory only, and a restart loses them; add --data DIR to keep them")
-	}
 	flushOutput(c, startFlushLimit) // the warnings come before the start-up lines, and later log lines after them
 	fmt.Fprintln(c.OutOrStdout(), strings.Join(startupLines(s, config), "\n"))
 	flushOutput(c, startFlushLimit)
@@ -139,6 +142,11 @@ func startupLines(s *server.Server, config server.Config) (lines []string) {
 	}
 	if config.Console != nil {
 		lines = append(lines, "The console is at "+web+host+"/console/")
+	}
+	if config.DataDir != "" {
+		lines = append(lines, "The data is stored in "+config.DataDir)
+	} else if config.InMemory {
+		lines = append(lines, "The data is in memory only, and a restart loses it")
 	}
 	return lines
 }

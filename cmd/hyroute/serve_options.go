@@ -45,7 +45,9 @@ func (o *serveOptions) flags(c *cobra.Command) {
 	f.StringVar(&o.Listen, "listen", "127.0.0.1:8080", "`address` for HTTP and WebSocket; :8080 means all interfaces")
 	f.StringVar(&o.Domain, "domain", "localhost", "`domain` in the addresses of this node's clients")
 	f.StringVar(&o.ConfigFile, "config", "", "YAML `file` with logins, limits, queues and topics (docs/configuration.md)")
-	f.StringVar(&o.DataDir, "data", "", "`folder` that keeps queues and topics across restarts (default: memory only)")
+	f.StringVar(&o.DataDir, "data", "",
+		"`folder` that keeps queues, topics and logs across restarts (default: "+dataRoot+"/DOMAIN-PORT)")
+	f.BoolVar(&o.InMemory, "memory", false, "store nothing, so that a restart loses all messages and logs")
 	f.BoolVar(&o.Anonymous, "anonymous", false,
 		"admit everyone without a login; beyond loopback or behind a proxy, a node needs this or logins")
 	f.BoolVar(&o.check, "check", false, "validate the flags and the configuration, then exit")

@@ -55,7 +55,7 @@ func unlessZero[T any](value T) *T {
 }
 
 // checkStorageFlags refuses the values that result from an unset shell variable, quoted or not, and from an unexpanded
-// ~ as in --data=~/dir. With such a value, the node would store nothing, or store its data in the wrong place.
+// ~ as in --data=~/dir. With such a value, the node would store its data in the wrong place.
 func checkStorageFlags(f *pflag.FlagSet) error {
 	for _, name := range []string{"data", "cluster", "nats"} {
 		switch value := strings.Trim(f.Lookup(name).Value.String(), "[] "); {

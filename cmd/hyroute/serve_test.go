@@ -75,14 +75,3 @@ func TestServeRefusesShellMistakesInTheDataFlag(t *testing.T) {
 		}
 	}
 }
-
-func TestServeSaysWhenItStoresNothing(t *testing.T) {
-	for _, folder := range []string{"", t.TempDir()} {
-		t.Setenv("HYROUTE_DATA", folder)
-		node := start(t, "serve", "--listen", "127.0.0.1:0")
-		node.line(t, "Message Node")
-		if log := node.errors.String(); strings.Contains(log, "in memory only") != (folder == "") {
-			t.Errorf("with the folder %q: %q", folder, log)
-		}
-	}
-}

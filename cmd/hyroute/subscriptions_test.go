@@ -94,7 +94,7 @@ func TestSubscriptionCommands(t *testing.T) {
 func TestAFleetIsListedWhole(t *testing.T) {
 	tier.Integration(t)
 	const devices = 10_100 // more than one answer holds
-	s, err := server.Start(server.Config{Listen: "127.0.0.1:0"})
+	s, err := server.Start(server.Config{InMemory: true, Listen: "127.0.0.1:0"})
 	check(t, err)
 	defer s.Close()
 	for i := range devices {

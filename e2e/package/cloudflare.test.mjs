@@ -20,7 +20,7 @@ async function develop(t, project, files) {
   for (const [name, text] of Object.entries({ ...files, ".dev.vars": secret })) {
     writeFileSync(join(project, name), text.replaceAll(":8080", `:${nodePort}`).replaceAll(":8787", `:${workerPort}`));
   }
-  const serve = ["serve", "--config", "node.yaml", "--listen", `127.0.0.1:${nodePort}`];
+  const serve = ["serve", "--memory", "--config", "node.yaml", "--listen", `127.0.0.1:${nodePort}`];
   const dev = ["dev", "--local", "--ip=127.0.0.1", `--port=${workerPort}`, "--inspector-port=0"];
   dev.push(`--persist-to=state-${workerPort}`); // or an earlier test's object could wake, and take this one's job
   const node = start(t, project, ["env", secret, hyroute, ...serve]);

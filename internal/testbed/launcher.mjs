@@ -74,11 +74,13 @@ export class Program {
   }
 }
 
-/** A `hyroute serve` process. */
+/** A `hyroute serve` process. It stores nothing unless its flags name a storage. */
 export class Node extends Program {
   /** @param {string[]} flags @param {Options & { program?: string }} options */
-  constructor(flags, { program = hyroute, ...options } = {}) {
-    super([program, "serve", ...flags], { ready: /^The Message Node .*\n/m, ...options });
+  constructor(flags, { program = hyroute, env = process.env, ...options } = {}) {
+    // Unlike the flag, the variable yields to --data, and releases ignore it.
+    const inMemory = { ...env, HYROUTE_MEMORY: "true" };
+    super([program, "serve", ...flags], { ready: /^The Message Node .*\n/m, env: inMemory, ...options });
   }
 
   /** The last word of a start-up line. @param {"The Message Node" | "STOMP" | "MQTT" | "AMQP" | "STUN"} name */

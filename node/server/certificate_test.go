@@ -115,7 +115,7 @@ func TestExpiredCertificateWarnsAndShowsInTheMetric(t *testing.T) {
 	files := newCertificateFiles(t, expiredLeaf)
 	const want = "cert.pem: line 1: the certificate expired at 1970-01-02T00:00:00Z"
 	client := &NATS{URLs: []string{"tls://127.0.0.1:1"}, Cert: files.Cert, Key: files.Key}
-	contains(t, fmt.Sprint(must(Check(Config{TLS: files.TLS}))), want)
+	contains(t, fmt.Sprint(must(Check(Config{InMemory: true, TLS: files.TLS}))), want)
 	contains(t, fmt.Sprint(must(Check(Config{NATS: client}))), want)
 	n := start(t, "", func(c *Config) { c.TLS = files.TLS })
 	contains(t, n.log.String(), want)

@@ -22,8 +22,8 @@ import (
 	"github.com/hyroute/hyroute/node/turn"
 )
 
-// Config describes a node. The zero value is a node for the domain localhost that has no listeners, and serves only
-// its own computer.
+// Config describes a node. It must choose a storage. With nothing else, it is a node for the domain localhost that has
+// no listeners, and serves only its own computer.
 type Config struct {
 	Domain string // the domain in the clients' addresses; default: localhost
 
@@ -35,8 +35,9 @@ type Config struct {
 	Metrics string // HTTP: /metrics, /healthz and /readyz
 	STUN    string // UDP
 
-	// Without DataDir or NATS, queues and topics are kept in memory (docs/durability.md).
+	// Set one of DataDir, NATS and InMemory (docs/durability.md).
 	DataDir        string        // folder for an embedded NATS server
+	InMemory       bool          // store nothing, so that a restart loses all messages and logs
 	Cluster        *Cluster      // joins the embedded server with those of two other nodes
 	NATS           *NATS         // external NATS servers, instead of DataDir
 	ClusterTimeout time.Duration // how long a node may be silent before it counts as failed; default: 2 s
@@ -139,7 +140,7 @@ func Check(c Config) (warnings []string, err error) {
 		return nil, err
 	}
 	s, err := loadSettings(&c)
-	if err != nil {
+	if err = cmp.Or(err, c.requireStorageChoice()); err != nil {
 		return nil, err
 	}
 	return c.warnings(s), nil
@@ -177,7 +178,7 @@ func (c *Config) fileWarnings(s *settings) (all []string) {
 	all = append(all, s.turn.warnings...)
 	all = append(all, c.pemWarnings(s)...)
 	if s.Limits.Disk != 0 && c.DataDir == "" && c.NATS == nil {
-		all = append(all, cmp.Or(c.ConfigFile, "settings")+": limits.disk has no effect without --data or --nats")
+		all = append(all, cmp.Or(c.ConfigFile, "settings")+": limits.disk has no effect with --memory")
 	}
 	if available := budget.Available(); available > 0 && int64(s.Limits.Memory) > available {
 		all = append(all, fmt.Sprintf("%s: limits.memory is %d MiB, but this container or computer has only %d MiB, so the "+

@@ -28,7 +28,7 @@ func TestConsoleIsServedBesideOtherFiles(t *testing.T) {
 	contains(t, without.get(HTTP, "/console/"), "own folder")
 	contains(t, without.get(HTTP, "/api/v1/rooms"), "404 Not Found")
 
-	_, err := Check(Config{Console: fstest.MapFS{}})
+	_, err := Check(Config{InMemory: true, Console: fstest.MapFS{}})
 	contains(t, fmt.Sprint(err), "the console's files are missing")
 }
 

@@ -181,6 +181,7 @@ func TestUnusedKeysAreNamed(t *testing.T) {
 			`key "b": line 1: the block is cut off`},
 	} {
 		check(t, os.WriteFile(file, []byte(c.text), 0o600))
-		contains(t, fmt.Sprint(must(Check(Config{ConfigFile: configFile(t, fmt.Sprintf(c.yaml, file))}))), c.want)
+		config := Config{InMemory: true, ConfigFile: configFile(t, fmt.Sprintf(c.yaml, file))}
+		contains(t, fmt.Sprint(must(Check(config))), c.want)
 	}
 }

@@ -16,7 +16,10 @@ import (
 )
 
 func Example() {
-	node, err := server.Start(server.Config{Domain: "example.org", Listen: "127.0.0.1:0", MQTT: "127.0.0.1:0"})
+	node, err := server.Start(server.Config{
+		Domain: "example.org", Listen: "127.0.0.1:0", MQTT: "127.0.0.1:0",
+		InMemory: true, // or DataDir, to keep messages across restarts
+	})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -35,7 +38,7 @@ func Example() {
 func ExampleServer_ServeHTTP() {
 	secret := rand.Text() + rand.Text()
 	settings := destinations.Config{Auth: destinations.Auth{JWT: &destinations.JWT{Secret: secret}}}
-	node, err := server.Start(server.Config{Settings: &settings})
+	node, err := server.Start(server.Config{InMemory: true, Settings: &settings})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -23,7 +23,7 @@ type excusedClient struct {
 func loseExcusedClient(t *testing.T) *excusedClient {
 	ctx := t.Context()
 	network := new(memnet.Network)
-	config := Config{Listen: anyPort, ConfigFile: configFile(t, withTokens+"events: {publish: [users]}")}
+	config := Config{InMemory: true, Listen: anyPort, ConfigFile: configFile(t, withTokens+"events: {publish: [users]}")}
 	s := must(StartContext(memnet.NewContext(ctx, network), config))
 	t.Cleanup(s.Close)
 	connect := func(url, user string) *host.Runtime {
@@ -92,7 +92,7 @@ func TestARoomWaitsForAnExcusedMemberAfterARestart(t *testing.T) {
 		ctx := t.Context()
 		network := new(memnet.Network)
 		startNode := func() *Server {
-			s := must(StartContext(memnet.NewContext(ctx, network), Config{Listen: anyPort}))
+			s := must(StartContext(memnet.NewContext(ctx, network), Config{InMemory: true, Listen: anyPort}))
 			t.Cleanup(s.Close)
 			return s
 		}

@@ -80,10 +80,16 @@ func start(t *testing.T, yaml string, changes ...func(*Config)) *testNode {
 		change(&c)
 	}
 	var err error
-	n.Server, err = Start(c)
+	n.Server, err = Start(orInMemory(c))
 	check(t, err)
 	t.Cleanup(n.Close)
 	return n
+}
+
+// orInMemory makes the choice for a test that names no storage.
+func orInMemory(c Config) Config {
+	c.InMemory = !c.durable() && c.Cluster == nil
+	return c
 }
 
 func (n *testNode) broker() *federation.Broker { return n.owner.current.Load().broker }

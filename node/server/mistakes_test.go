@@ -139,14 +139,14 @@ func TestMistakesStopTheNode(t *testing.T) {
 		`--origins: "https://b.example/" matches no`:   {Origins: []string{"https://a.example", "https://b.example/"}},
 		`--origins: " b.example" has white space`:      {Origins: []string{"a.example", " b.example"}},
 	} {
-		_, err := Check(c)
+		_, err := Check(orInMemory(c))
 		got := fmt.Sprint(err)
 		contains(t, got, want)
 		if strings.Contains(got, path) {
 			t.Errorf("the error shows the secret: %s", got)
 		}
 	}
-	must(Check(inFile("auth: {jwt: {secret: !!str " + path + "}}")))
+	must(Check(orInMemory(inFile("auth: {jwt: {secret: !!str " + path + "}}"))))
 }
 
 func TestICEServersThatBrowsersRefuseStopTheNode(t *testing.T) {
@@ -155,7 +155,7 @@ func TestICEServersThatBrowsersRefuseStopTheNode(t *testing.T) {
 		"stun:a.example:3478/": true, "stun:a.example stun:b.example": true, "turn:a.example": true, "a.example": true,
 		"stun:a.example": false, "stuns:a.example:5349": false, "stun:[2001:db8::1]:3478": false,
 	} {
-		_, err := Check(Config{ICEServers: []node.ICEServer{{URLs: []string{url}}}})
+		_, err := Check(Config{InMemory: true, ICEServers: []node.ICEServer{{URLs: []string{url}}}})
 		if strings.Contains(fmt.Sprint(err), "browsers refuse") != refused {
 			t.Errorf("%s: got %v", url, err)
 		}

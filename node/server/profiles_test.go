@@ -13,7 +13,7 @@ func TestProfilesAreOnlyOnTheMetricsListener(t *testing.T) {
 	contains(t, n.get(HTTP, goroutines), "404 Not Found")
 	contains(t, start(t, "").get(Metrics, goroutines), "404 Not Found")
 
-	_, err := Check(Config{Pprof: true})
+	_, err := Check(Config{InMemory: true, Pprof: true})
 	contains(t, fmt.Sprint(err), "Pprof needs Metrics")
-	contains(t, fmt.Sprint(Check(Config{Pprof: true, Metrics: ":9090"})), "can profile the node")
+	contains(t, fmt.Sprint(Check(Config{InMemory: true, Pprof: true, Metrics: ":9090"})), "can profile the node")
 }

@@ -23,15 +23,16 @@ func TestAPublishedNodeNeedsAChoice(t *testing.T) {
 			withTokens: true, userAnn: true, "auth: {anonymous: true}": true, "auth: {anonymous: false}": true,
 		} {
 			c.ConfigFile = configFile(t, yaml)
-			if _, err := Check(c); (err == nil) != valid || !valid && !strings.Contains(err.Error(), "--anonymous") {
+			_, err := Check(orInMemory(c))
+			if (err == nil) != valid || !valid && !strings.Contains(err.Error(), "--anonymous") {
 				t.Errorf("%s with %q: got %v", name, yaml, err)
 			}
 		}
 		c.ConfigFile = ""
 		c.Anonymous = true
-		must(Check(c))
+		must(Check(orInMemory(c)))
 		c.ConfigFile = configFile(t, "auth: {anonymous: false}")
-		_, err := Check(c)
+		_, err := Check(orInMemory(c))
 		contains(t, fmt.Sprint(err), "contradicts --anonymous")
 	}
 }

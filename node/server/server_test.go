@@ -153,7 +153,8 @@ func TestAProtocolIsOneMoreAcceptor(t *testing.T) {
 }
 
 func TestMountedInAnotherHTTPServer(t *testing.T) {
-	s := must(Start(Config{Settings: &destinations.Config{Addresses: []destinations.Entry{{Name: "queue:///jobs"}}}}))
+	settings := &destinations.Config{Addresses: []destinations.Entry{{Name: "queue:///jobs"}}}
+	s := must(Start(Config{InMemory: true, Settings: settings}))
 	defer s.Close()
 	web := httptest.NewServer(s)
 	defer web.Close()
@@ -178,7 +179,7 @@ func TestCheckRefusesFaultySettings(t *testing.T) {
 		"limits: {perUser: {connections: -1}}":      "limits.perUser.connections must be positive",
 		"limits: {perUser: {messagesPerSecond: 0}}": "leave it out",
 	} {
-		_, err := Check(Config{ConfigFile: configFile(t, yaml)})
+		_, err := Check(Config{InMemory: true, ConfigFile: configFile(t, yaml)})
 		contains(t, fmt.Sprint(err), want)
 	}
 }
@@ -190,7 +191,7 @@ func TestBudgetAboveTheAvailableMemoryWarns(t *testing.T) {
 	}
 	for mebibytes, warns := range map[int64]bool{available: false, available + 1: true} {
 		yaml := fmt.Sprintf("limits: {memory: %dMiB}", mebibytes)
-		got := fmt.Sprint(must(Check(Config{ConfigFile: configFile(t, yaml)})))
+		got := fmt.Sprint(must(Check(Config{InMemory: true, ConfigFile: configFile(t, yaml)})))
 		if strings.Contains(got, fmt.Sprintf("has only %d MiB", available)) != warns {
 			t.Errorf("%s: %s", yaml, got)
 		}

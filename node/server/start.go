@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -43,7 +44,7 @@ func StartContext(ctx context.Context, c Config) (*Server, error) {
 	c.Logger = bufferLog(c.Logger)
 	defer flushLog(c.Logger)
 	settings, err := loadSettings(&c)
-	if err != nil {
+	if err = cmp.Or(err, c.requireStorageChoice()); err != nil {
 		return nil, err
 	}
 	s := &Server{config: c, registry: prometheus.NewRegistry(), pipe: newPipeListener()}

@@ -52,8 +52,18 @@ func (c *Config) clusterTimeout() time.Duration {
 	return cmp.Or(c.ClusterTimeout, defaultClusterTimeout)
 }
 
+// requireStorageChoice refuses a node that would lose what it has confirmed without having been told to.
+func (c *Config) requireStorageChoice() error {
+	if c.durable() || c.InMemory {
+		return nil
+	}
+	return errors.New("server: set DataDir or NATS to keep messages across restarts, or InMemory to store nothing")
+}
+
 func (c *Config) checkStorage() error {
 	switch {
+	case c.InMemory && (c.durable() || c.Cluster != nil):
+		return errors.New("--memory stores nothing; it cannot be combined with --data, --cluster or --nats")
 	case c.ClusterTimeout != 0 && !c.clustered():
 		return errors.New("--cluster-timeout needs --cluster or --nats")
 	case c.ClusterTimeout != 0 && c.ClusterTimeout < time.Second:

@@ -53,6 +53,10 @@ func refusal(c Config) string {
 	return "the node started"
 }
 
+func TestStartDemandsAChoiceOfStorage(t *testing.T) {
+	contains(t, refusal(Config{}), "set DataDir or NATS")
+}
+
 func TestRestartAndRestoreKeepMessagesAndKey(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "not there", "yet")
 	first := start(t, "", withData(dir))
@@ -145,6 +149,8 @@ func TestFaultyStorageSettings(t *testing.T) {
 		"HYROUTE_ variables":    {Cluster: &Cluster{Secret: secret}},
 		"needs --cluster or":    {ClusterTimeout: time.Minute},
 		"cannot be combined":    {NATS: &NATS{URLs: urls}, DataDir: "data"},
+		"--memory stores":       {InMemory: true, DataDir: "data"},
+		"or InMemory":           {},
 		"need --nats URL":       {NATS: &NATS{CA: "ca.pem"}},
 		"URL 1 is not":          {NATS: &NATS{URLs: []string{"http://a.example"}}},
 		"set together":          {NATS: &NATS{URLs: urls, Cert: "cert.pem"}},

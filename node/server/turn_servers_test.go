@@ -91,7 +91,7 @@ func TestTURNServerMistakesAreNamedWithoutTheSecret(t *testing.T) {
 		{Config{ICEServers: password}, "every visitor gets the password in --ice"},
 		{Config{ICEServers: password, TURNServers: flags}, "--ice-secret is also a password in --ice"},
 	} {
-		got := fmt.Sprint(Check(test.c))
+		got := fmt.Sprint(Check(orInMemory(test.c)))
 		contains(t, got, test.want)
 		if strings.Contains(got, turnSecret) {
 			t.Errorf("the secret is shown: %s", got)

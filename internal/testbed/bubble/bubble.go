@@ -37,6 +37,7 @@ func Start(t testing.TB, c server.Config) *Node {
 func StartOn(t testing.TB, network *memnet.Network, c server.Config) *Node {
 	t.Helper()
 	c.Listen = cmp.Or(c.Listen, "127.0.0.1:0")
+	c.InMemory = c.DataDir == "" && c.NATS == nil
 	s, err := server.StartContext(memnet.NewContext(t.Context(), network), c)
 	testbed.Check(t, err)
 	t.Cleanup(s.Close)

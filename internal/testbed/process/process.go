@@ -69,7 +69,8 @@ func (p *Process) Launch(ctx context.Context) (err error) {
 	os.Remove(p.output.Name()) // it stays readable while it is open
 	c := exec.CommandContext(ctx, p.Args[0], p.Args[1:]...)
 	c.Dir, c.Stdout, c.Stderr = p.Dir, p.output, cmp.Or(p.Log, io.Writer(p.output))
-	c.Env = c.Environ()
+	// A node stores only where its test says. Unlike the flag, the variable yields to --data, and releases ignore it.
+	c.Env = append(c.Environ(), "HYROUTE_MEMORY=true")
 	for _, variable := range p.Env {
 		c.Env = append(c.Env, strings.ReplaceAll(variable, "$DIR", p.Dir))
 	}

@@ -131,7 +131,9 @@ func (s *site) start() {
 	if s.network != nil {
 		s.node.Store(bubble.StartOn(s.t, s.network, s.config).Server)
 	} else {
-		s.node.Store(must(server.Start(s.config)))
+		config := s.config
+		config.InMemory = config.DataDir == "" && config.NATS == nil
+		s.node.Store(must(server.Start(config)))
 	}
 }
 

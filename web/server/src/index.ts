@@ -17,7 +17,8 @@ export async function startNode(options: NodeOptions = {}): Promise<LocalNode> {
   checkOptions(options);
   const binary = findBinary();
   const config = withSecret(options.config);
-  const env = { ...inheritedEnvironment(), ...options.env };
+  // Unlike the flag, the variable yields to any storage that the options name.
+  const env = { ...inheritedEnvironment(), HYROUTE_MEMORY: "true", ...options.env };
   const reservations = new PortReservations();
   const flags = await reservations.assign([`--listen=127.0.0.1:${options.port ?? 0}`, ...(options.flags ?? [])]);
   const lifecycle = new Lifecycle({ binary, config, data: options.data, flags, env, cwd: process.cwd() }, options.log);

@@ -102,7 +102,8 @@ test("a node takes no data folder from the shell", async (t) => {
 });
 
 test("the command passes on signals and the exit code", async (t) => {
-  const serve = new Program([process.execPath, command, "serve", "--listen=127.0.0.1:0"], { ready: /ws:/ });
+  const flags = ["--memory", "--listen=127.0.0.1:0"];
+  const serve = new Program([process.execPath, command, "serve", ...flags], { ready: /ws:/ });
   t.after(() => serve.stop());
   await serve.start();
   serve.child.kill("SIGHUP");

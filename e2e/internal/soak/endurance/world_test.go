@@ -107,7 +107,7 @@ func (w *world) startNodes(ctx context.Context, t *testing.T, settings string) {
 	var all sync.WaitGroup
 	for i, c := range embedded.Members(t, w.nodes, shared) {
 		if !w.durable {
-			c.DataDir = ""
+			c.DataDir, c.InMemory = "", true
 		}
 		all.Go(func() { w.servers[i] = must(server.StartContext(ctx, c)) })
 	}

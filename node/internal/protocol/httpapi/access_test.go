@@ -200,7 +200,7 @@ func TestTheConfigurationFileTurnsTheAPIOnAndOff(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "node.yaml")
 	must(0, os.WriteFile(file, []byte("api: true"), 0o600))
-	s := site{Server: must(server.Start(server.Config{Listen: "127.0.0.1:0", ConfigFile: file})), t: t}
+	s := site{Server: must(server.Start(server.Config{InMemory: true, Listen: "127.0.0.1:0", ConfigFile: file})), t: t}
 	defer s.Close()
 	s.call("POST topics/a", "").is(200)
 	must(0, os.WriteFile(file, []byte("api: false"), 0o600))

@@ -26,7 +26,7 @@ func BenchmarkPublish(b *testing.B) { benchmarkCall(b, "topics/news", benchValue
 
 // benchmarkCall leaves out the HTTP server, which bench/publish includes.
 func benchmarkCall(b *testing.B, path, text string) {
-	s := must(server.Start(server.Config{API: true, Settings: withLogins()}))
+	s := must(server.Start(server.Config{InMemory: true, API: true, Settings: withLogins()}))
 	defer s.Close()
 	body := strings.NewReader(text)
 	r, w := httptest.NewRequest(http.MethodPost, "/api/v1/"+path, body), &statusWriter{header: http.Header{}}

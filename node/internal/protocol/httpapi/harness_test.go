@@ -54,6 +54,7 @@ type site struct {
 
 func start(t *testing.T, c server.Config) site {
 	c.Listen, c.API = "127.0.0.1:0", true
+	c.InMemory = c.DataDir == "" && c.NATS == nil
 	s := site{Server: must(server.Start(c)), t: t}.prepare(c)
 	t.Cleanup(s.Close)
 	return s

@@ -200,7 +200,7 @@ func TestPersistentSessionsWarnOnceAndOnlyInMemory(t *testing.T) {
 		var log strings.Builder
 		logger := slog.New(slog.NewTextHandler(&log, nil))
 		warnings := func(want int) {
-			if t.Helper(); strings.Count(log.String(), "--data") != want {
+			if t.Helper(); strings.Count(log.String(), "--memory") != want {
 				t.Errorf("want %d warnings in %q", want, &log)
 			}
 		}

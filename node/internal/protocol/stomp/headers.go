@@ -43,7 +43,7 @@ var queueHeaders = map[string]unsupported{
 	"x-overflow":         ignored(queueLimit, "reject-publish"),
 	"x-delivery-limit":   ignored(deadLetter),
 	"x-consumer-timeout": ignored("acknowledgements have no timeout"),
-	"x-queue-type": ignored("all queues are stored if the node has --data, and replicated in a cluster",
+	"x-queue-type": ignored("all queues are stored unless the node has --memory, and replicated in a cluster",
 		"classic"),
 	"x-max-age":      ignored(noStreams),
 	"transformation": ignored("bodies are never converted", "jms-byte"),

@@ -67,6 +67,15 @@ func damagedFor(want Manifest, cause error) error {
 		"--cluster-member (docs/cluster.md#replacing-a-member), and otherwise restore a backup", cause)
 }
 
+// A lockedError is filelock.ErrLocked with the remedy.
+type lockedError struct{}
+
+func (lockedError) Unwrap() error { return filelock.ErrLocked }
+
+func (lockedError) Error() string {
+	return "it is locked by another running node; stop that node, or choose another folder with --data"
+}
+
 // Open locks a folder, and initializes it for this domain and member if it holds no data. For a member, Open first
 // calls admit, which may refuse; a new folder then stays free for another name.
 func Open(path string, want Manifest, admit func(*Folder) error) (_ *Folder, err error) {
@@ -75,7 +84,7 @@ func Open(path string, want Manifest, admit func(*Folder) error) (_ *Folder, err
 	}
 	f := &Folder{Path: path}
 	if f.lock, err = filelock.Open(filepath.Join(path, lockFile)); errors.Is(err, filelock.ErrLocked) {
-		return nil, errors.New("it is locked by another running node; stop that node, or choose another folder with --data")
+		return nil, lockedError{}
 	} else if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,6 @@ type Warning struct{ given uint32 }
 func (w *Warning) IfMissing(j *Journal, logger *slog.Logger, request string) {
 	if j == nil && logger != nil && atomic.LoadUint32(&w.given) == 0 && atomic.SwapUint32(&w.given, 1) == 0 {
 		logger.Warn(request+", but queues are kept in memory and do not survive a restart",
-			"hint", "start the node with --data")
+			"hint", "start the node without --memory")
 	}
 }

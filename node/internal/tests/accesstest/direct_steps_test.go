@@ -6,7 +6,6 @@ import (
 
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
-	"github.com/hyroute/hyroute/node/server"
 )
 
 func (r *directRun) step() {
@@ -154,9 +153,9 @@ func (r *directRun) restart() {
 		p.node = away
 	}
 	r.logf("the nodes restart")
-	for i, config := range r.site.configs {
-		r.site.nodes[i].Close()
-		r.site.nodes[i] = must(server.Start(config))
+	for i, node := range r.site.nodes {
+		node.Close()
+		r.site.startNode(i)
 	}
 	for _, p := range r.senders {
 		p.loggedOut = p.loggedOut && r.site.configs[0].DataDir != "" // a node without one stores no logouts

@@ -57,7 +57,13 @@ func (s *site) onAll(do func(i int)) {
 	group.Wait()
 }
 
-func (s *site) start() { s.onAll(func(i int) { s.nodes[i] = must(server.Start(s.configs[i])) }) }
+func (s *site) startNode(i int) {
+	c := s.configs[i]
+	c.InMemory = c.DataDir == "" && c.NATS == nil
+	s.nodes[i] = must(server.Start(c))
+}
+
+func (s *site) start() { s.onAll(s.startNode) }
 func (s *site) stop()  { s.onAll(func(i int) { s.nodes[i].Close() }) }
 
 // addPeer starts an open node of another domain, so that only this site's permissions count.
@@ -68,6 +74,7 @@ func (s *site) addPeer() {
 	peers := map[string]destinations.Peer{"localhost": {URL: "ws://" + s.configs[0].Listen + "/ws"}}
 	peer := must(server.Start(server.Config{
 		Domain: peerDomain, Listen: anyPort, Settings: &destinations.Config{Peers: peers, Events: s.settings.Events},
+		InMemory: true,
 	}))
 	s.t.Cleanup(peer.Close)
 	url := fmt.Sprintf("ws://127.0.0.1:%d/ws", peer.Addr(server.HTTP).(*net.TCPAddr).Port)

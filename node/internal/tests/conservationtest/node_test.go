@@ -46,8 +46,8 @@ func TestMain(m *testing.M) {
 	}
 	offloadEagerly(flags["--data"])
 	s := must(server.Start(server.Config{
-		Cluster: cluster,
-		Listen:  flags["--listen"], STOMP: flags["--stomp"], MQTT: flags["--mqtt"], AMQP: flags["--amqp"],
+		Cluster: cluster, InMemory: flags["--data"] == "",
+		Listen: flags["--listen"], STOMP: flags["--stomp"], MQTT: flags["--mqtt"], AMQP: flags["--amqp"],
 		DataDir: flags["--data"], ConfigFile: flags["--config"], API: slices.Contains(os.Args, "--api"),
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	}))

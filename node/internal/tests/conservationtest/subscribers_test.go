@@ -70,7 +70,8 @@ func startPeers(t *testing.T, size int, random *rand.Rand) (d domain, peerURL st
 		isFirst = false
 	})
 	settings := &destinations.Config{Peers: map[string]destinations.Peer{"localhost": {URL: d.Nodes[0].URL()}}}
-	t.Cleanup(must(server.Start(server.Config{Domain: "peer.localhost", Listen: listen, Settings: settings})).Close)
+	peer := server.Config{Domain: "peer.localhost", Listen: listen, Settings: settings, InMemory: true}
+	t.Cleanup(must(server.Start(peer)).Close)
 	return d, peerURL
 }
 
