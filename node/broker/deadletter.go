@@ -75,6 +75,14 @@ func (f *failedMessages) add(d *Delivery) *deadLetter {
 	return letter
 }
 
+// addParked is add for a caller that cannot unlock the queue.
+func (f *failedMessages) addParked(d *Delivery) {
+	if letter := f.add(d); letter != nil {
+		f.moving--
+		f.parkForRetry(letter)
+	}
+}
+
 // move sends a dead letter to its dead-letter address. If there is no room, the message stays in its queue for a retry.
 func (letter *deadLetter) move() {
 	q := letter.from

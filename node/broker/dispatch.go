@@ -244,6 +244,10 @@ func (dp *dispatcher) handOver(d *Delivery, c *consumer) {
 		dp.q.capacity.discard(d, drops.NotAuthorized)
 		return
 	}
+	if d.Again && !d.Message.Repeated && dp.q.deliversOnce(d) { // a consumer held it when the node ended
+		dp.q.failed.addParked(d)
+		return
+	}
 	dp.q.consumers.spend(c, 1)
 	dp.q.unacked.assign(d, c)
 }

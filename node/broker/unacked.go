@@ -81,7 +81,7 @@ func (u *unacked) requeue(d *Delivery, from *consumer, blame jobblame.Blame) *de
 	if !tried {
 		attempt--
 	}
-	if settings.Attempts > 0 && attempt >= settings.Attempts {
+	if settings.Attempts > 0 && attempt >= settings.Attempts || d.WasSeen() && q.deliversOnce(d) {
 		return q.failed.add(d)
 	}
 	if !q.backlog.supersede(d) {
@@ -111,6 +111,16 @@ func (u *unacked) requeue(d *Delivery, from *consumer, blame jobblame.Blame) *de
 	recordDelivery(q, next, 0)
 	q.backlog.add(next)
 	return nil
+}
+
+// deliversOnce reports whether a message that a consumer may have begun must become a dead letter, even if the end of
+// that consumer was not its fault. A subscription that ends with its consumer has nobody to deliver it to again.
+func (q *queue) deliversOnce(d *Delivery) bool {
+	if d.charge.limits.settings.Attempts != 1 || q.volatile && !q.shared {
+		return false
+	}
+	_, hasTarget := q.failed.target(d)
+	return hasTarget
 }
 
 // renew moves a message to a new Delivery, so that the previous consumer cannot settle the next attempt through d.

@@ -222,8 +222,12 @@ func (r *request) chooseSender(cons *consumer, from destinations.Resolution, opt
 	cons.plain = private && !from.Temporary
 	cons.recalls = from.Host == "" && r.Concurrency > 0 // what a peer has in flight cannot be taken back
 	cons.givesBack = r.Paced && cons.shared && cons.recalls
-	// A worker that cannot give jobs back keeps its window, or it would hold thousands of slow ones after a fast burst.
-	if cons.givesBack || !cons.shared && (r.Credit <= 0 || r.Paced) {
+	if cons.recalls && !private && r.Credit <= 0 && r.service.Resolver.Settings(from.Name).Attempts == 1 {
+		// A crash makes dead letters of all that the worker holds, so it prefetches nothing.
+		cons.window = min(r.Concurrency, maxWindow)
+		cons.givesBack = false
+	} else if cons.givesBack || !cons.shared && (r.Credit <= 0 || r.Paced) {
+		// A worker that cannot give jobs back keeps its window, or it would hold thousands of slow ones after a burst.
 		cons.pace = newPace(cons, r.Concurrency)
 	}
 	options.RetriesAlone = cons.recalls
