@@ -59,6 +59,7 @@ func headerHistory(m *Message) ([]Header, []PropertyType) {
 // after unlocking the queue. Until then the message still counts against the queue's limits, like one that a consumer
 // holds.
 func (f *failedMessages) add(d *Delivery) *deadLetter {
+	d.givenUp = true
 	to, ok := f.target(d)
 	if !ok {
 		f.q.capacity.discard(d, drops.Undeliverable)

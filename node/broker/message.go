@@ -99,6 +99,8 @@ type Delivery struct {
 	suspicion uint8
 	// resumed is set by Claim.Resume. The client cannot tell which deliveries follow this one, so its group must wait.
 	resumed bool
+	// givenUp is described at WasGivenUp.
+	givenUp bool
 	// minBackoff is the minimum redelivery backoff in milliseconds; see ReturnAfter.
 	minBackoff atomic.Uint32
 	// Giver is the source of the delivery, and receives its outcome.
@@ -157,6 +159,9 @@ func (d *Delivery) Reject() { d.Giver.Settle(d, Rejected) }
 
 // WasSeen reports whether the delivery is marked as Seen.
 func (d *Delivery) WasSeen() bool { return d.seen.Load() }
+
+// WasGivenUp reports whether Return or Reject has ended the message's attempts. Only their caller may ask.
+func (d *Delivery) WasGivenUp() bool { return d.givenUp }
 
 // An Outcome is the way in which a delivery is settled.
 type Outcome uint8

@@ -67,8 +67,8 @@ type sender interface {
 	broker.Receiver
 	// grant gives the broker credit for as many deliveries as the client has room for.
 	grant()
-	// settle ends a delivery. reason says why its handler has failed.
-	settle(n uint64, how broker.Outcome, reason string)
+	// settle ends a delivery. reason says why its handler has failed. It reports whether that was the last attempt.
+	settle(n uint64, how broker.Outcome, reason string) (givenUp bool)
 	// settleExpired ends a delivery that has expired before its turn.
 	settleExpired(n uint64)
 	// assumeReceipts accepts the sent deliveries of a consumer that its client closes, unless each needs a request.
@@ -122,8 +122,8 @@ func (cons *consumer) lost() {
 	}
 }
 
-// acknowledge serves accept and return.
-func (cons *consumer) acknowledge(r *message.DestinationRequest) {
+// acknowledge serves accept and return. It reports whether a returned message will not be delivered again.
+func (cons *consumer) acknowledge(r *message.DestinationRequest) (givenUp bool) {
 	losses := cons.source.Losses()
 	switch {
 	case r.Progress != nil && cons.feed != nil:
@@ -136,8 +136,9 @@ func (cons *consumer) acknowledge(r *message.DestinationRequest) {
 		cons.expiry.expire(r.Delivery)
 	default:
 		cons.company = noJobs // the client lives on
-		cons.sender().settle(r.Delivery, outcomeOf(r), r.Reason)
+		return cons.sender().settle(r.Delivery, outcomeOf(r), r.Reason)
 	}
+	return false
 }
 
 func outcomeOf(r *message.DestinationRequest) broker.Outcome {

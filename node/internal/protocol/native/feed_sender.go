@@ -169,10 +169,10 @@ func (s *feedSender) follow(socketMode string, p *message.FeedProgress) {
 }
 
 // settle implements sender. The later deliveries of a returned one's group are taken back, and the client skips them.
-func (s *feedSender) settle(n uint64, how broker.Outcome, reason string) {
+func (s *feedSender) settle(n uint64, how broker.Outcome, reason string) (givenUp bool) {
 	if how == broker.Accepted {
 		s.progress(&message.FeedProgress{Handled: n})
-		return
+		return false
 	}
 	defer s.grant()
 	s.settling.Lock()
@@ -180,9 +180,11 @@ func (s *feedSender) settle(n uint64, how broker.Outcome, reason string) {
 	s.revokeCredit()
 	earlier, returned := s.takeReturned(n)
 	broker.AcceptAll(earlier)
-	if len(returned) > 0 {
-		fail(returned[0], how, reason, returned[1:])
+	if len(returned) == 0 {
+		return false
 	}
+	fail(returned[0], how, reason, returned[1:])
+	return returned[0].WasGivenUp()
 }
 
 // takeReturned removes the deliveries before number n, and then that one and its followers.

@@ -264,8 +264,7 @@ func (r *request) serve() {
 	case "temporary":
 		r.answer(r.temporary())
 	case "accept", "return", "close", "leave":
-		r.release()
-		r.answer("", nil)
+		r.finish(r.release(), nil)
 	case "list":
 		r.finish(r.list())
 	case "peek", "purge", "requeue":
@@ -344,11 +343,11 @@ func (r *request) own(c *client, d address.Destination) error {
 }
 
 // release serves accept, return, close and leave. It is no error if the consumer is gone already.
-func (r *request) release() {
+func (r *request) release() (answer message.DestinationAnswer) {
 	c := r.service.client(r.runtime)
 	r.service.lostJobs.acceptLate(r, c)
 	if c == nil {
-		return
+		return answer
 	}
 	switch cons := c.consumers[r.To]; {
 	case r.Do == "leave":
@@ -370,8 +369,12 @@ func (r *request) release() {
 		c.close(cons, &r.DestinationRequest)
 		r.service.leaveIfEmpty(c)
 	default:
-		cons.acknowledge(&r.DestinationRequest)
+		givenUp := cons.acknowledge(&r.DestinationRequest)
+		if givenUp { // the history still has the message, so a subscriber must know to skip it after an outage
+			answer.Count = 1
+		}
 	}
+	return answer
 }
 
 func (r *request) resolve(name string, use destinations.Use) (destinations.Resolution, error) {

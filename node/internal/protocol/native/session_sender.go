@@ -203,7 +203,7 @@ func (s *sessionSender) take(n uint64) *broker.Delivery {
 }
 
 // settle implements sender.
-func (s *sessionSender) settle(n uint64, how broker.Outcome, reason string) {
+func (s *sessionSender) settle(n uint64, how broker.Outcome, reason string) (givenUp bool) {
 	s.cons.settling.Lock()
 	defer s.cons.settling.Unlock()
 	var followers []*broker.Delivery
@@ -212,7 +212,7 @@ func (s *sessionSender) settle(n uint64, how broker.Outcome, reason string) {
 	}
 	d := s.take(n)
 	if d == nil {
-		return
+		return false
 	}
 	if how == broker.Accepted {
 		d.Accept()
@@ -220,6 +220,7 @@ func (s *sessionSender) settle(n uint64, how broker.Outcome, reason string) {
 		fail(d, how, reason, followers)
 	}
 	s.proceed()
+	return d.WasGivenUp()
 }
 
 // proceed follows the settling of a delivery.
