@@ -163,7 +163,6 @@ func (qb *queueBindings) replace(binding Binding, strict bool) error {
 	if err := qb.q.clear(); err != nil {
 		return err
 	}
-	qb.q.losses.Told(qb.q.losses.Revision()) // the subscriber has asked for other messages
 	qb.removeAll()
 	return qb.add(binding, true)
 }

@@ -97,6 +97,16 @@ func (l *Losses) follow(binding *activeBinding) {
 	l.observe(binding.Guard, binding.queue.resources.syntax)
 }
 
+// AssumeWithdrawn counts all that the subscription may not read as withdrawn, so that any of it is reported as a loss
+// when it is granted. It follows FollowScope, for a subscription that replaces one whose permissions are unknown.
+func (l *Losses) AssumeWithdrawn() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if scope := l.scope.Load(); scope != nil && scope.Narrowed {
+		l.history.withdrawn = []string{l.history.filter}
+	}
+}
+
 // denied notes that a guard has kept a topic from the subscription, in case the permission returns before FollowScope.
 func (l *Losses) denied(g Guard, topic *address.Destination, syntax address.Syntax) {
 	known := l.scope.Load()

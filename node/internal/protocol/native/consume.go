@@ -151,6 +151,10 @@ func (r *request) startConsumer(
 	if from.Temporary && from.Effect == destinations.Made {
 		cons.losses.noteRecreated()
 	}
+	if cons.plain && r.Revision != 0 { // the client had this subscription before, perhaps with more permissions
+		cons.queue.FollowScope()
+		cons.source.Losses().AssumeWithdrawn()
+	}
 	if cons.observes {
 		cons.queue.SetAbsent(true)
 	}
