@@ -78,11 +78,11 @@ public final class Differences extends Scenario {
     }
   }
 
-  @Test public void duplicateDetection() throws Exception {
+  @Test public void duplicateDetection() throws Throwable {
     for (var text : List.of("a", "b")) {
-      send(queue, text, Map.of("_AMQ_DUPL_ID", name));
+      assertResult("ok", "JMSException", outcome(() -> send(queue, text, Map.of("_AMQ_DUPL_ID", name))));
     }
-    assertResult(List.of("a"), List.of("a", "b"), browse(queue, null));
+    assertResult(List.of("a"), List.of(), browse(queue, null));
   }
 
   @Test public void browsingANameWithParameters() throws Exception {

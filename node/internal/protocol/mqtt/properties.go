@@ -9,6 +9,7 @@ import (
 
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/protocol/dedupheader"
 	"github.com/hyroute/hyroute/node/internal/protocol/typelist"
 )
 
@@ -36,6 +37,9 @@ func badProperty(key string, cause any) error {
 // readUserProperties sets a message's headers, their types, its priority and its delay.
 func readUserProperties(all []packets.UserProperty, m *broker.Message) error {
 	for _, u := range all {
+		if dedupheader.Is(u.Key) {
+			return fmt.Errorf("%w: %v", packets.ErrImplementationSpecificError, dedupheader.Refusal(u.Key))
+		}
 		if u.Key != priorityProperty && u.Key != delayProperty && u.Key != typesProperty &&
 			!destinations.IsUserHeader(u.Key) {
 			m.Headers = append(m.Headers, broker.Header{Key: strings.Clone(u.Key), Value: strings.Clone(u.Val)})

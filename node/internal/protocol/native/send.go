@@ -6,6 +6,7 @@ import (
 
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/protocol/dedupheader"
 	"github.com/hyroute/hyroute/node/internal/protocol/nativewire"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -113,6 +114,11 @@ func (r *request) put(to destinations.Resolution, retry bool, done sendResult) {
 func (r *request) message() (*broker.Message, error) {
 	user := r.login.User()
 	properties := r.Properties
+	for _, h := range properties.Headers {
+		if dedupheader.Is(h[0]) && r.Transit == nil { // a peer node has judged what it forwards
+			return nil, dedupheader.Refusal(h[0])
+		}
+	}
 	var err error
 	if r.ReplyTo != "" {
 		reply := destinations.Request{Transport: destinations.Native, Name: r.ReplyTo, User: user}

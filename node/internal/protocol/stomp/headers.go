@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/hyroute/hyroute/node/internal/protocol/dedupheader"
 )
 
 // unsupported describes a header of ActiveMQ, Artemis or RabbitMQ that has no equivalent here.
@@ -22,7 +24,6 @@ func refused(advice string, neutral ...string) unsupported { return unsupported{
 
 const (
 	delayOnce  = "a message can be delayed once, with x-delay on SEND"
-	duplicates = "duplicate detection is not available"
 	noStreams  = "streams are not available"
 	queueLimit = "set maxMessages or maxBytes in addressSettings, or use queue:///NAME?ring-size=N"
 	deadLetter = "set deadLetter and maxDeliveryAttempts in addressSettings"
@@ -50,13 +51,11 @@ var queueHeaders = map[string]unsupported{
 }
 
 var sendHeaders = map[string]unsupported{
-	"AMQ_SCHEDULED_REPEAT":   refused(delayOnce, "0"),
-	"AMQ_SCHEDULED_CRON":     refused(delayOnce, "0"),
-	"AMQ_SCHEDULER_ACTION":   refused(delayOnce, "0"),
-	"_AMQ_DUPL_ID":           refused(duplicates),
-	"x-deduplication-header": refused(duplicates),
-	"_AMQ_ROUTING_TYPE":      refused("use destination-type"),
-	"ActiveMQ.Retain":        refused("STOMP cannot retain messages", "false"),
+	"AMQ_SCHEDULED_REPEAT": refused(delayOnce, "0"),
+	"AMQ_SCHEDULED_CRON":   refused(delayOnce, "0"),
+	"AMQ_SCHEDULER_ACTION": refused(delayOnce, "0"),
+	"_AMQ_ROUTING_TYPE":    refused("use destination-type"),
+	"ActiveMQ.Retain":      refused("STOMP cannot retain messages", "false"),
 
 	"amq-msg-type":         ignored("it must be text or bytes", "text", "bytes"),
 	"AMQ_SCHEDULED_PERIOD": ignored(delayOnce, "0"),
@@ -100,6 +99,9 @@ func findUnsupported(command string, h Header) (rule unsupported, found bool) {
 		if strings.EqualFold(value, "stream") { // each consumer expects every message
 			return refused(noStreams), true
 		}
+	}
+	if command == "SEND" && dedupheader.Is(h.Key) {
+		return refused(dedupheader.Advice), value != ""
 	}
 	rule, found = queueHeaders[h.Key]
 	if found {

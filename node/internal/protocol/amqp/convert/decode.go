@@ -7,6 +7,7 @@ import (
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp/codec"
+	"github.com/hyroute/hyroute/node/internal/protocol/dedupheader"
 )
 
 const (
@@ -39,7 +40,23 @@ func Decode(raw []byte, parsed *codec.Message, user string) (*broker.Message, er
 		return nil, err
 	}
 	decodeBody(m, parsed)
-	return m, decodeProperties(m, parsed.Application)
+	if err := decodeProperties(m, parsed.Application); err != nil {
+		return m, err
+	}
+	return m, refuseDeduplication(parsed)
+}
+
+// refuseDeduplication also reads the annotations, which RabbitMQ takes for headers.
+func refuseDeduplication(parsed *codec.Message) error {
+	for _, section := range [...]codec.Value{parsed.Application, parsed.Annotations} {
+		for key, value := range section.Entries() {
+			if !key.IsText() || value.IsNull() || !dedupheader.Is(key.Text()) {
+				continue
+			}
+			return refuse(codec.NotImplemented, "%v", dedupheader.Refusal(key.Text()))
+		}
+	}
+	return nil
 }
 
 func decodeTimes(m *broker.Message, parsed *codec.Message) error {
