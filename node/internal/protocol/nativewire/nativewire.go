@@ -9,6 +9,7 @@ import (
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp/convert"
+	"github.com/hyroute/hyroute/node/internal/protocol/correlation"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -35,7 +36,7 @@ func TTL(m *broker.Message) int64 {
 func Properties(m *broker.Message) message.Properties {
 	p := message.Properties{
 		ContentType: m.ContentType, Text: m.Text, ReplyTo: m.ReplyTo, Group: m.Group,
-		CorrelationID: correlationText(m.CorrelationID),
+		CorrelationID: correlation.JSON.Text(m.CorrelationID),
 		LastValue:     m.LastValue, Retain: m.Stored,
 		Extended: message.Extended{MessageID: m.ID, MessageType: m.Type, Timestamp: m.Timestamp},
 	}
@@ -67,7 +68,7 @@ func Transit(m *broker.Message, attempt int) *message.Transit {
 func Message(p *message.Properties, body []byte, user string) (*broker.Message, error) {
 	m := &broker.Message{
 		Body: body, Text: p.Text, ContentType: p.ContentType, ReplyTo: p.ReplyTo,
-		CorrelationID: correlationData(p.CorrelationID),
+		CorrelationID: correlation.JSON.Data(p.CorrelationID),
 		QoS:           1,
 		Retain:        p.Retain, Group: p.Group, LastValue: p.LastValue, User: user,
 		ID: p.MessageID, Type: p.MessageType, Timestamp: p.Timestamp,

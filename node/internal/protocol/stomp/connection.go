@@ -224,7 +224,7 @@ func (c *connection) message(f *Frame, to address.Destination) (*broker.Message,
 	_, bytes := f.Get("content-length")
 	m := &broker.Message{
 		To: to, Body: f.Body, QoS: 1, Origin: c.id(), Text: !bytes, ContentType: f.Value("content-type"),
-		CorrelationID: f.Value("correlation-id"),
+		CorrelationID: correlationCodec(c.version).Data(f.Value("correlation-id")),
 		Group:         cmp.Or(f.Value("message-group"), f.Value("JMSXGroupID"), f.Value("_AMQ_GROUP_ID")),
 		LastValue:     cmp.Or(f.Value("last-value"), f.Value("_AMQ_LVQ_NAME")),
 	}

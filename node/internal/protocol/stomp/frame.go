@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"github.com/hyroute/hyroute/internal/stompheader"
+	"github.com/hyroute/hyroute/node/internal/protocol/correlation"
 	"io"
 	"strconv"
 	"strings"
@@ -259,6 +260,17 @@ func appendHeader(b []byte, v stompheader.Version, key, value string) []byte {
 	}
 	b = append(stompheader.AppendEscaped(b, v, key), ':')
 	return append(stompheader.AppendEscaped(b, v, value), '\n')
+}
+
+// correlationCodec covers the characters that a header of this version loses.
+func correlationCodec(v stompheader.Version) correlation.Codec {
+	switch v {
+	case stompheader.V10:
+		return "\x00\r\n"
+	case stompheader.V11:
+		return "\x00\r"
+	}
+	return "\x00"
 }
 
 // Append appends the encoded frame to b. A non-empty body gets a content-length header, so it may contain any bytes.

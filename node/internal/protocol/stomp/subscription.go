@@ -250,7 +250,7 @@ func (s *subscription) append(b []byte, d *broker.Delivery, number uint64) []byt
 	}
 	for _, h := range []Header{
 		{"content-type", m.ContentType}, {"reply-to", m.ReplyTo},
-		{"correlation-id", m.CorrelationID}, {"message-group", m.Group},
+		{"correlation-id", correlationCodec(v).Text(m.CorrelationID)}, {"message-group", m.Group},
 	} {
 		if h.Value != "" {
 			b = appendHeader(b, v, h.Key, h.Value)

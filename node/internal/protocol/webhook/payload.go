@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/protocol/correlation"
 )
 
 // An envelope is the request body for a client's message. The signature covers no custom HTTP headers, so everything
@@ -54,7 +55,7 @@ func payload(d *broker.Delivery, resolver *destinations.Resolver) (id string, bo
 	data.ContentType = m.ContentType
 	data.Headers = headersOf(m)
 	data.ReplyTo = m.ReplyTo
-	data.CorrelationID = m.CorrelationID
+	data.CorrelationID = correlation.JSON.Text(m.CorrelationID)
 	data.Group = m.Group
 	data.LastValue = m.LastValue
 	data.MessageID = m.ID
