@@ -39,11 +39,36 @@ func restoreDestination(escaped, name string, r *destinations.Resolver) string {
 	return strings.Replace(name, ":/", ":///", 1)
 }
 
-// restoreNames undoes the merging of slashes in the call's full names.
+// These match an escaped path parameter.
+var (
+	escapedSyntax = regexp.MustCompile(`(?i)%3F|%3A(:|%3A)|:%3A`)
+	writtenURI    = regexp.MustCompile(`(?i)^(temp-)?(queue|topic):/`)
+	encodedURI    = regexp.MustCompile(`(?i)^((temp-)?(queue|topic)|subscription)(:|%3A)(/|%2F)`)
+)
+
+// keepEscapes returns a full name in which an escaped ? or :: is still escaped, and so is part of the name. A full name
+// that was escaped as a whole has its own escapes below those, and is only decoded.
+func keepEscapes(escaped, name, kind string) string {
+	switch {
+	case !escapedSyntax.MatchString(escaped):
+		return name
+	case writtenURI.MatchString(escaped):
+		return escaped
+	case encodedURI.MatchString(escaped):
+		return name
+	}
+	return kind + ":///" + escaped
+}
+
+// restoreNames undoes the merging of slashes in the call's full names, and the decoding of what only looks like syntax.
 func (c *call) restoreNames(r *destinations.Resolver) {
 	switch _, last, _ := strings.Cut(c.route.pattern, "{"); {
 	case last == "name}":
-		c.name = restoreDestination(c.escaped[0], c.name, r)
+		kind := "queue"
+		if c.route.pattern == "topics/{name}" {
+			kind = "topic"
+		}
+		c.name = restoreDestination(c.escaped[0], keepEscapes(c.escaped[0], c.name, kind), r)
 	case last == "address}":
 		c.name = restoreAddress(c.escaped[0], c.name)
 	default:

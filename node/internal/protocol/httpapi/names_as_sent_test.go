@@ -1,0 +1,27 @@
+package httpapi_test
+
+import (
+	"net/url"
+	"testing"
+
+	"github.com/hyroute/hyroute/node/server"
+)
+
+func TestEscapedSyntaxIsPartOfAName(t *testing.T) {
+	t.Parallel()
+	s := start(t, server.Config{})
+	for path, at := range map[string]string{
+		"topics/why%3F":          "topic:///why%3F",
+		"topics/topic:///why%3f": "topic:///why%3F",
+		"topics/topic:/why%3F":   "topic:///why%3F",
+		"topics/fe80%3A%3A1":     "topic:///fe80%3A%3A1",
+		"topics/news::audit":     "topic:///news::audit",
+		"queues/a%3Fring-size=1": "queue:///a%3Fring-size=1",
+
+		"topics/" + url.QueryEscape("topic:///news::audit"): "topic:///news::audit",
+		"topics/" + url.PathEscape("topic:///why%3F"):       "topic:///why%3F",
+	} {
+		s.call("POST "+path, "").is(200, `"at":"`+at+`"`)
+	}
+	s.call("GET queues/a%3Fring-size=1", "").is(200, `"waiting":1`)
+}
