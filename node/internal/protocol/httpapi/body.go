@@ -165,15 +165,16 @@ func valueOf(contentType string, body []byte) (value, error) {
 	return value{message.Text, contentType, body}, err
 }
 
-// guessValue infers the form of a body without a type. A body that begins like JSON must be valid JSON; otherwise a
-// quoting mistake in a shell would be delivered as a string, and JSON in another encoding as bytes.
+// guessValue infers the form of a body without a type. Only an object or an array is JSON, because a text such as
+// 12e345 need not mean a number. A body that begins like one must be valid; otherwise a quoting mistake in a shell
+// would be delivered as a string, and JSON in another encoding as bytes.
 func guessValue(contentType string, body []byte) (value, error) {
 	_, body, err := toUTF8(contentType, body)
 	if err != nil {
 		return value{}, err
 	}
 	notJSON := checkJSON(withoutBOM(body))
-	if notJSON == nil {
+	if notJSON == nil && bytes.IndexAny(bytes.TrimSpace(withoutBOM(body)), "{[") == 0 {
 		return value{message.JSON, jsonType, withoutBOM(body)}, nil
 	}
 	start, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), body[:min(len(body), 1<<10)])

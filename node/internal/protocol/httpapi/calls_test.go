@@ -46,7 +46,7 @@ func TestABodyIsTheSameValueOnEveryRoute(t *testing.T) {
 		queueType         string
 	}{
 		{form, `{"a": [1]}`, json.RawMessage(`{"a": [1]}`), "application/json"},
-		{"", "\uFEFF42", json.RawMessage("42"), "application/json"},
+		{"", "\uFEFF[42]", json.RawMessage("[42]"), "application/json"},
 		{form, "a=1&b=%20+", "a=1&b=%20+", ""},
 		{"", "", "", ""},
 		{"", "\xff\x00", []byte("\xff\x00"), ""},

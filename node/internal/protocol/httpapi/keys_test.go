@@ -257,6 +257,6 @@ func TestCluster(t *testing.T) {
 		}
 		equal(t, r.is(200).replayed(), true)
 		equal(t, fmt.Sprint(s.waiting("b")), "[1]")
-		s.call("GET logs/a", "").is(200, `"value":1}]`)
+		s.call("GET logs/a", "").is(200, `"text":"1"}]`)
 	}
 }

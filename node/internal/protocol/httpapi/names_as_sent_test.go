@@ -4,6 +4,7 @@ import (
 	"net/url"
 	"testing"
 
+	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/node/server"
 )
 
@@ -24,4 +25,20 @@ func TestEscapedSyntaxIsPartOfAName(t *testing.T) {
 		s.call("POST "+path, "").is(200, `"at":"`+at+`"`)
 	}
 	s.call("GET queues/a%3Fring-size=1", "").is(200, `"waiting":1`)
+}
+
+func TestAnUntypedBodyIsJSONOnlyAsAnObjectOrArray(t *testing.T) {
+	t.Parallel()
+	s := start(t, server.Config{})
+	types := make(chan string, 1)
+	must(s.connect(host.Options{}).Queue("a").Consume(s.context(), func(d *host.Delivered) error {
+		types <- d.ContentType
+		return nil
+	}))
+	for _, text := range []string{"12e345", "123456", "true", "null", `"quoted"`} {
+		s.call("POST queues/a", text).is(200)
+		equal(t, <-types, "")
+	}
+	s.call("POST queues/a", ` ["a"]`).is(200)
+	equal(t, <-types, "application/json")
 }
