@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyroute/hyroute/host/internal/cborvalue"
 	"github.com/hyroute/hyroute/internal/hostopts"
+	"github.com/hyroute/hyroute/internal/mqttspelling"
 	"github.com/hyroute/hyroute/internal/sendbatch"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/message"
@@ -119,7 +120,18 @@ func (r *Runtime) Queue(name string) Queue {
 // Topic is like Queue for a topic. For subscribing, name may be a pattern such as news.*.sport or news.#.
 func (r *Runtime) Topic(name string) Topic {
 	d, err := address.Topic(name)
+	if err == nil && !r.warnedOfSpelling.Load() && !strings.Contains(name, "://") { // a full name is meant as it is
+		r.warnOfMQTTSpelling(d)
+	}
 	return Topic{destination{r, d, err}}
+}
+
+// warnOfMQTTSpelling warns only once, because a program may have a topic for each device.
+func (r *Runtime) warnOfMQTTSpelling(d address.Destination) {
+	if warning := mqttspelling.Warning(d); warning != "" {
+		r.warnedOfSpelling.Store(true)
+		r.watchers.warnVisibly(warning)
+	}
 }
 
 // TemporaryQueue creates a queue for replies, which is deleted when the runtime closes. Pass its Address in

@@ -55,6 +55,8 @@ type Runtime struct {
 	done     chan struct{}
 	loop     *loop
 	restored []*Restored
+
+	warnedOfSpelling atomic.Bool
 }
 
 // home holds the domain and the URL under which a runtime is registered, for goroutines that do not own the loop. The

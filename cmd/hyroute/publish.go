@@ -140,7 +140,7 @@ func (p *publisher) watch(c *cobra.Command, r *host.Runtime) {
 func (p *publisher) newSink(ctx context.Context, r *host.Runtime) sink {
 	switch p.target.kind {
 	case topicKind:
-		return &destinationSink{send: r.Topic(p.target.name).Publish, timeout: p.timeout}
+		return &destinationSink{send: r.Topic(p.target.destination.String()).Publish, timeout: p.timeout}
 	case queueKind:
 		return &destinationSink{send: r.Queue(p.target.name).Send, timeout: p.timeout}
 	}

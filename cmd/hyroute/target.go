@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/mqttspelling"
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/internal/textfile"
 	"github.com/hyroute/hyroute/runtime/address"
@@ -96,35 +97,14 @@ func (t *target) prepare(c *cobra.Command) (err error) {
 	if err != nil {
 		return usageError{err}
 	}
-	t.warnOfMQTTSpelling(c)
+	if warning := mqttspelling.Warning(t.destination); warning != "" {
+		warn(c, "warning: %s", warning)
+	}
 	t.join, err = joinOptions(t.secretFile)
 	if err == nil && hasSecret && t.join.Secret == "" {
 		return fmt.Errorf("--secret-file: %q holds no secret", t.secretFile)
 	}
 	return err
-}
-
-// warnOfMQTTSpelling warns of a topic that is written as in MQTT. Such a name is valid, but means another topic.
-func (t *target) warnOfMQTTSpelling(c *cobra.Command) {
-	name := t.destination.Name
-	words := address.DefaultSyntax.Split(name)
-	if t.kind != topicKind || !strings.Contains(name, "/") && !slices.Contains(words, "+") {
-		return
-	}
-	const text = "warning: / and + are ordinary characters by default, so %s is not the MQTT topic of that name; %s"
-	written := t.name
-	if strings.Contains(written, "://") {
-		written = name
-	}
-	if !strings.Contains(written, "/") { // only the wildcard is MQTT's
-		written = strings.Join(words, "/")
-	}
-	mqtt := address.Dialect{Syntax: address.DefaultSyntax, Levels: true}
-	if meant, err := mqtt.Read(written); err == nil {
-		warn(c, text, t, "for that, write '"+meant.Name+"'")
-	} else {
-		warn(c, text, t, "write . for /, and * for +")
-	}
 }
 
 // queueCheckTimeout bounds the request of warnOfQueue, on which nothing depends.

@@ -2,6 +2,7 @@ package destinations
 
 import (
 	"cmp"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -16,7 +17,10 @@ type Resolver struct {
 	// Refusals learns of the refusals of Resolve and Guard.Check. It may be nil, and must be set before those are called.
 	// It must not block, nor reveal a temporary destination's name.
 	Refusals func(u *User, use Use, to address.Destination)
+	// Logger gets the first SpellingWarning of each protocol and use. It may be nil, and must be set before Resolve.
+	Logger *slog.Logger
 
+	misspelt sync.Map // of misspelling
 	broker   broker.Broker
 	rules    atomic.Pointer[rules]
 	version  atomic.Uint64
@@ -204,6 +208,7 @@ func (r *Resolver) Resolve(request Request) (Resolution, error) {
 	if err := r.authorize(&request, &res); err != nil {
 		return res, err
 	}
+	r.logSpelling(&request, res.Destination)
 	switch {
 	case res.Host != "" && (request.Use == Manage || request.Use != Send && res.Temporary):
 		return res, refuse(address.UnsupportedName, "elsewhere")

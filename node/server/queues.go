@@ -71,6 +71,7 @@ func newQueues(domain string, settings *settings, shared Services) (_ *queues, e
 	q.services.Broker = q.broker
 	q.firstWebhooks = settings.webhooks
 	q.services.Resolver, err = destinations.New(domain, settings.Config, q.broker)
+	q.services.Resolver.Logger = shared.Logger
 	q.services.Resolver.Refusals = func(u *destinations.User, use destinations.Use, to address.Destination) {
 		shared.Auth.ReportRefusal(auth.Client{User: u.ID()}, to.String(), string(use))
 	}

@@ -159,6 +159,7 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
   topic<Name extends NameIn<App, "topics">>(name: Name): Topic<ValueIn<App, "topics", Name>>;
   topic(name: string, none?: unknown): Topic<Untyped> {
     checkNoOptions("topic", none);
+    this.#client.advice.checkTopic(name);
     return this.#destinations.get("topic", name) as Topic<Untyped>;
   }
 

@@ -6,12 +6,15 @@ import type { Posted } from "../core/outbox.ts";
 
 // Ever new addresses must fill neither memory nor the console.
 const maxWarned = 256;
+// A full name is meant as it is, and the node's own topics hold IDs, in which a slash is common.
+const mqttSpelling = /^(?![\w-]+:\/\/|\$\w+\.).*(?:\/|(?:^|\.)\+(?:\.|$))/;
 
 /** Reports the uses of an address that cannot do what the application means. */
 export class AddressAdvice {
   readonly #home: Home;
   readonly #warn: (warning: Warning) => void;
   readonly #warned = new Set<string>();
+  #warnedOfSpelling = false;
 
   constructor(home: Home, warn: (warning: Warning) => void) {
     this.#home = home;
@@ -23,6 +26,16 @@ export class AddressAdvice {
     if (!call || id === undefined || path === "local" || !isPublishAddress(to)) return undefined;
     if (call.type && call.type !== "event") return undefined;
     return new HyrouteError("unsupported-address", `${to} is a publish address, so its listeners cannot respond`);
+  }
+
+  /** Examines a topic's short name. It warns only once, because a program may have a topic for each device. */
+  checkTopic(name: string): void {
+    if (this.#warnedOfSpelling || typeof name !== "string" || !mqttSpelling.test(name)) return;
+    this.#warnedOfSpelling = true;
+    const text =
+      `/ and + are ordinary characters by default, so ${name} is not the MQTT topic of that name; ` +
+      "write . for /, and * for +";
+    this.#warn({ code: "mqtt-spelling", text });
   }
 
   /** Examines the sender of a message that the policy has refused. */

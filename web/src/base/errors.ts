@@ -51,7 +51,7 @@ export interface Warning {
     | "node-complaint" | "bad-input" | "trap" | "refused-event" | "listener"
     | "too-many" | "refused" | "unsupported-address" | "undelivered" | "token" | "session-not-kept"
     | "log-in-memory" | "encryption" | "missed"
-    | "weak-secret" | "wrong-secret" | "slow-handler";
+    | "weak-secret" | "wrong-secret" | "slow-handler" | "mqtt-spelling";
   readonly text: string;
   /** For `missed`: the full name of the subscriber's topic or pattern. */
   readonly topic?: string;

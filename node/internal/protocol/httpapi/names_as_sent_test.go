@@ -1,10 +1,13 @@
 package httpapi_test
 
 import (
+	"log/slog"
 	"net/url"
+	"strings"
 	"testing"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/node/server"
 )
 
@@ -41,4 +44,25 @@ func TestAnUntypedBodyIsJSONOnlyAsAnObjectOrArray(t *testing.T) {
 	}
 	s.call("POST queues/a", ` ["a"]`).is(200)
 	equal(t, <-types, "application/json")
+}
+
+func TestMQTTSpellingIsWarnedOf(t *testing.T) {
+	t.Parallel()
+	var log testbed.Buffer
+	s := start(t, server.Config{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	s.call("POST topics/devices/7/commands", "").is(200, `"warning"`, "write 'devices.7.commands'")
+	equal(t, s.call("POST queues/a/b", "").body, `{"at":"queue:///a/b"}`+"\n")
+	testbed.Eventually(t, "the node warns", func() bool { return strings.Contains(log.String(), "devices.7.commands") })
+
+	me := s.connect(host.Options{})
+	events := me.Events(s.context())
+	me.Topic("topic:///meant/so")
+	me.Topic("devices/+/state")
+	for event := range events {
+		if problem, ok := event.(host.Problem); ok {
+			equal(t, strings.Contains(problem.Text, "write 'devices.*.state'"), true)
+			return
+		}
+	}
+	t.Error("the runtime did not warn")
 }

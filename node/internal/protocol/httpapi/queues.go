@@ -27,9 +27,10 @@ func (s *Service) put(c *call, read func(string) (address.Destination, error)) p
 	} else {
 		request.Headers, traceState = tracecontext.ToMessageWithoutState(c.request.Header, request.Headers)
 	}
+	warning := s.options.Queues.Resolver.SpellingWarning(to)
 	var record func(at string) (undo func())
 	if c.record != nil {
-		record = func(at string) func() { return c.record(confirmation(at)) }
+		record = func(at string) func() { return c.record(confirmation(at, warning)) }
 	}
 	size := len(v.body) + len(request.At) + len(request.ContentType) + c.optionBytes + len(traceState)
 	for _, header := range request.Headers[own:] {
@@ -41,7 +42,7 @@ func (s *Service) put(c *call, read func(string) (address.Destination, error)) p
 		if status != 200 {
 			return refused(status, problem{Reason: answer.Reason, Text: answer.Text, Maybe: answer.Maybe})
 		}
-		return confirmation(answer.At)
+		return confirmation(answer.At, warning)
 	}
 }
 
@@ -50,7 +51,10 @@ func isJobQueue(d address.Destination) bool {
 	return !d.Temporary && (d.Routing == address.Anycast || d.Queue != "")
 }
 
-func confirmation(at string) *response {
+func confirmation(at, warning string) *response {
 	body := message.AppendString(append(make([]byte, 0, len(at)+16), `{"at":`...), at)
+	if warning != "" {
+		body = message.AppendString(append(body, `,"warning":`...), warning)
+	}
 	return &response{status: 200, contentType: jsonType, body: append(body, "}\n"...)}
 }
