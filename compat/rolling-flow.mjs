@@ -4,7 +4,9 @@ import { createInterface } from "node:readline";
 
 const [root, kind, ...urls] = process.argv.slice(2);
 const { connect } = await import(`${root}/web/dist/hyroute-node.js`);
-const [writer, reader] = await Promise.all(urls.map((list) => connect(list.split(","), { domain: "localhost" })));
+const join = (list) =>
+  connect(list.split(","), { domain: "localhost", seed: crypto.getRandomValues(new Uint8Array(32)) });
+const [writer, reader] = await Promise.all(urls.map(join));
 
 async function startTopic() {
   const seen = new Set();

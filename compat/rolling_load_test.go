@@ -12,8 +12,10 @@ import (
 	"testing"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/control"
+	"github.com/hyroute/hyroute/internal/testbed/testclient"
 )
 
 // A flow is numbered messages from one client to another, none of which may be lost.
@@ -113,7 +115,8 @@ func newOrderedFlow(name string) *orderedFlow {
 }
 
 func connect(t *testing.T, url string) *host.Runtime {
-	r, err := host.Connect(t.Context(), url, host.Options{Domain: "localhost", NoDirect: true})
+	options := host.Options{Domain: "localhost", NoDirect: true, Key: testclient.Must(identity.New())}
+	r, err := host.Connect(t.Context(), url, options)
 	check(t, err)
 	t.Cleanup(func() { r.Close() })
 	check(t, r.Ready(t.Context()))

@@ -27,6 +27,11 @@ func (d destination) consume(
 	if err := checkConcurrency(o.Concurrency); err != nil {
 		return nil, err
 	}
+	ownSubscription := d.name.Routing == address.Multicast && d.name.Queue == "" && d.name.Host == ""
+	if o.Durable != "" && ownSubscription && !d.runtime.keyLasts {
+		return nil, badOption("subscribe %s: a durable subscription belongs to the runtime's key, which is new on each "+
+			"run; set Options.Store or Options.Key, or consume a named queue such as TOPIC::%s", d.name, o.Durable)
+	}
 	handle := func(head *message.DestinationDelivery, body []byte) error {
 		if d.name.Routing == address.Multicast && d.name.Queue == "" { // a job is no copy: dropping it would lose it
 			if admitted, err := d.runtime.admitsFromService(message.ServiceName, head.User); !admitted {

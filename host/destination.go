@@ -82,7 +82,7 @@ func (d *Delivered) Decode(v any) error {
 // ConsumeOptions configure a consumer. The zero value works.
 type ConsumeOptions struct {
 	// Durable names a subscription that collects messages while the runtime is offline. The subscription belongs to the
-	// runtime's key.
+	// runtime's key, so it needs Options.Store or Options.Key.
 	Durable string
 	// Credit is a fixed number of messages to prefetch, up to 4,096. With 0 the number follows the handler's pace and
 	// the round trip, and a slow worker gives back the jobs that it has not begun.

@@ -179,3 +179,16 @@ func TestConsumeBeforeTheNodeStarts(t *testing.T) {
 		r.Close()
 	})
 }
+
+func TestDurableNeedsAKeyThatOutlivesTheRun(t *testing.T) {
+	url := serve(t, "")
+	subscribe := func(o host.Options) error {
+		ignore := func(*host.Delivered) error { return nil }
+		_, err := connect(t, url, o).Topic("news").Subscribe(t.Context(), ignore, host.ConsumeOptions{Durable: "mine"})
+		return err
+	}
+	if err := subscribe(host.Options{}); err == nil || !strings.Contains(err.Error(), "Options.Store") {
+		t.Errorf("with a new key: %v", err)
+	}
+	host.Check(t, subscribe(host.Options{Store: t.TempDir()}))
+}

@@ -56,6 +56,7 @@ type Runtime struct {
 	loop     *loop
 	restored []*Restored
 
+	keyLasts         bool // the key was supplied or stored
 	warnedOfSpelling atomic.Bool
 }
 
@@ -135,6 +136,7 @@ func Connect(ctx context.Context, nodeURL string, o Options) (*Runtime, error) {
 		}
 		return nil, err
 	}
+	r.keyLasts = owned
 	if owned {
 		if _, err := r.registerInternal(r.URL()+"/"+explainEndpoint, r.explainToOwner); err != nil {
 			r.Close()

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/testbed/ports"
+	"github.com/hyroute/hyroute/internal/testbed/testclient"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
@@ -60,7 +62,8 @@ func TestQueuesAndTopics(t *testing.T) {
 	url := node.url(t)
 	ctx, cancel := context.WithTimeout(context.Background(), timeouts.Long)
 	defer cancel()
-	alice, bob := join(ctx, t, url, host.Options{Name: "alice"}), join(ctx, t, url, host.Options{Name: "bob"})
+	alice := join(ctx, t, url, host.Options{Name: "alice"})
+	bob := join(ctx, t, url, host.Options{Name: "bob", Key: testclient.Must(identity.New())})
 	got := make(chan *host.Delivered, 100)
 	take := func(d *host.Delivered) error {
 		got <- d

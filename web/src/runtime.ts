@@ -56,7 +56,7 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
     markRaw(this);
     this.#client = client;
     this.fingerprint = fingerprint(client.options.identity.id);
-    this.#destinations = new DestinationHandles(client.port, client.layers.queues);
+    this.#destinations = new DestinationHandles(client.port, client.layers.queues, client.options.identity.stable);
     client.own = client.endpoints.open(name, undefined, { concurrency: concurrency ?? 1 });
     this.#own = new Endpoint(client, client.own);
     this.restored = restoredByApplication(client.port, client.options.act?.restored);

@@ -57,8 +57,10 @@ const browseOptions: OptionNames<BrowseOptions> = { selector: true };
 export class DestinationHandles {
   readonly #port: Port;
   readonly #service: () => DestinationService;
+  readonly #keyLasts: boolean;
 
-  constructor(port: Port, service: () => DestinationService) {
+  constructor(port: Port, service: () => DestinationService, keyLasts: boolean) {
+    this.#keyLasts = keyLasts;
     this.#port = port;
     this.#service = service;
   }
@@ -68,6 +70,7 @@ export class DestinationHandles {
       this.#send(kind, name, value, options).result.promise;
     const subscribe = async (handler: Handler, options?: ConsumeOptions) => {
       checkOptions(`${kind} ${name}`, options, consumeOptions);
+      if (options?.durable) this.#checkDurable(this.#service().address(kind, name), options.durable);
       return this.#service().consume(kind, name, handler, { ...options });
     };
     return {
@@ -84,6 +87,15 @@ export class DestinationHandles {
 
   async temporary(): Promise<BrowsableQueue> {
     return this.get("queue", await this.#service().createTemporary());
+  }
+
+  // The next run could not find the subscription, which would collect until it stops the topic's publishers.
+  #checkDurable(at: string, durable: string): void {
+    if (this.#keyLasts || !at.startsWith("topic:///") || at.includes("::")) return;
+    const text =
+      `${at}: a durable subscription belongs to the runtime's key, which is new on each run; ` +
+      `pass store or seed to connect, or consume a named queue such as TOPIC::${durable}`;
+    throw new HyrouteError("bad-option", text);
   }
 
   async *#browse(kind: string, name: string, options: BrowseOptions): AsyncGenerator<Delivered> {

@@ -47,7 +47,7 @@ async function addTenant(t, node, org) {
   const all = { send: true, consume: true, browse: true, manage: true, createAddress: true };
   const patterns = [`${org}.#`, `rooms.${org}.#`, `$users.${escapePattern(name)}`];
   const claims = { sub: name, rights: patterns.map((pattern) => ({ pattern, ...all })) };
-  const me = await open(t, node.url, { token: sign(claims) });
+  const me = await open(t, node.url, { token: sign(claims), seed: crypto.getRandomValues(new Uint8Array(32)) });
   const room = await me.join(name, { state: `state of ${name}` });
   const log = await room.openLog();
   await log.append(`entry of ${name}`);

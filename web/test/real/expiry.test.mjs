@@ -6,7 +6,7 @@ import { collect, sharedNode } from "./clients.mjs";
 const node = sharedNode();
 
 test("a message that expires while it is prefetched does not reach the handler", async (t) => {
-  const me = await node.join(t);
+  const me = await node.join(t, { seed: crypto.getRandomValues(new Uint8Array(32)) });
   for (const options of [{}, { durable: "d", credit: 10 }]) {
     const topic = me.topic(`calls-${options.durable}`);
     const [wake, got] = [collect(), collect(2)];

@@ -80,7 +80,7 @@ test("an unknown option is a bad option, and is named", async (t) => {
 });
 
 test("a delivered message serves as the options of a send", async (t) => {
-  const me = await node.join(t);
+  const me = await node.join(t, { seed: crypto.getRandomValues(new Uint8Array(32)) });
   const got = collect(3);
   await me.queue("from").consume(got.add);
   await me.topic("source").subscribe(got.add);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { sharedNode } from "./clients.mjs";
+import { collect, sharedNode } from "./clients.mjs";
 
 const node = sharedNode();
 
@@ -14,4 +14,19 @@ test("a topic in MQTT's spelling is warned of, once", async (t) => {
       [["mqtt-spelling", true]],
     );
   }
+});
+
+test("durable needs a key that outlives the run", async (t) => {
+  const subscribe = (me, handler = () => {}) => me.topic("news").subscribe(handler, { durable: "mine" });
+  const passing = await node.join(t);
+  await assert.rejects(subscribe(passing), { code: "bad-option", message: /store or seed/ });
+
+  const seed = crypto.getRandomValues(new Uint8Array(32));
+  const first = await node.join(t, { seed });
+  await subscribe(first);
+  await first.close();
+  await passing.topic("news").publish("kept");
+  const got = collect();
+  await subscribe(await node.join(t, { seed }), ({ value }) => got.add(value));
+  assert.deepEqual(await got, ["kept"]);
 });

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/memnet"
 	"github.com/hyroute/hyroute/internal/testbed/embedded"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
@@ -126,6 +127,8 @@ func (w *world) startResident(t *testing.T, name string, node *server.Server, mo
 	o.Module = module
 	if w.store {
 		o.Store = t.TempDir()
+	} else {
+		o.Key = must(identity.New()) // for durable subscriptions
 	}
 	r := &resident{Runtime: must(host.Connect(ctx, node.URL(), o))}
 	t.Cleanup(func() { r.Close() })

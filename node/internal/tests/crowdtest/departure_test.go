@@ -16,6 +16,7 @@ import (
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/internal/testbed/testclient"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/server"
@@ -164,7 +165,7 @@ func TestAFullNodeKeepsWhomItAdmitted(t *testing.T) {
 	tier.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		node := bubble.Start(t, server.Config{})
-		backend, router := node.ConnectRouted(host.Options{})
+		backend, router := node.ConnectRouted(host.Options{Key: testclient.Must(identity.New())})
 		durable := host.ConsumeOptions{Durable: "mine"}
 		consumer, err := backend.Topic("news").Subscribe(t.Context(), func(*host.Delivered) error { return nil }, durable)
 		testbed.Check(t, err)

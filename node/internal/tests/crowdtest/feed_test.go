@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/internal/testbed/testclient"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/server"
@@ -38,7 +40,7 @@ type counter struct {
 
 func newCounter(t *testing.T, node *bubble.Node, topic string, o ...host.ConsumeOptions) *counter {
 	c := new(counter)
-	c.runtime, c.router = node.ConnectRouted(host.Options{})
+	c.runtime, c.router = node.ConnectRouted(host.Options{Key: testclient.Must(identity.New())})
 	countEvents[host.Missed](t, c.runtime, &c.warnings)
 	subscribe(t, c.runtime, topic, func(string) { c.got.Add(1) }, o...)
 	return c

@@ -12,8 +12,10 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/internal/testbed/testclient"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/server"
 )
@@ -36,7 +38,8 @@ func (c countedConn) Write(b []byte) (int, error) {
 
 func connectCounted(node *bubble.Node) (*host.Runtime, *atomic.Int64) {
 	frames := new(atomic.Int64)
-	return node.Connect(host.Options{Dial: func(ctx context.Context, network, at string) (net.Conn, error) {
+	key := testclient.Must(identity.New())
+	return node.Connect(host.Options{Key: key, Dial: func(ctx context.Context, network, at string) (net.Conn, error) {
 		conn, err := node.Network.Dial(ctx, network, at)
 		return countedConn{conn, frames}, err
 	}}), frames

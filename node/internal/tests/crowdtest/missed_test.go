@@ -19,8 +19,10 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/internal/testbed/testclient"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
 	"github.com/hyroute/hyroute/node/server"
 )
@@ -142,6 +144,7 @@ func (a *audience) subscribe(options host.ConsumeOptions) {
 	s := &subscriber{options: options, router: a.node.StartRouter(), first: a.next}
 	s.got, s.failed, s.last = map[int]bool{}, map[int]bool{}, map[string]int{}
 	o := host.Options{TokenFunc: tokens(fmt.Sprint("user", len(a.all)), a.tokenLife)}
+	o.Key = testclient.Must(identity.New())
 	if options.Priority > 0 {
 		o.Policy = allowAll // so it takes no feed
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
 	"github.com/hyroute/hyroute/internal/testbed/tier"
@@ -62,7 +63,7 @@ func (s *site) configure(options string) {
 func (s *site) connect(user string, urls []string) *host.Runtime {
 	rights := []destinations.Right{{Pattern: "#", Send: true, Consume: true}, {Pattern: "$SYS.events.#", Consume: true}}
 	token := must(auth.Token{User: user, Expires: time.Now().Add(time.Hour), Rights: rights}.Sign([]byte(secret)))
-	options := host.Options{Domain: "localhost", NoDirect: true, Token: token}
+	options := host.Options{Domain: "localhost", NoDirect: true, Token: token, Key: must(identity.New())}
 	r := must(host.Connect(s.ctx, strings.Join(urls, ","), options))
 	s.t.Cleanup(func() { r.Close() })
 	return r

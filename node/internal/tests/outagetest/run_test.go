@@ -12,8 +12,10 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/internal/testbed/testclient"
 	"github.com/hyroute/hyroute/node/server"
 )
 
@@ -38,7 +40,7 @@ func play(t *testing.T, w way, o outage) *run {
 		config.DataDir = t.TempDir()
 	}
 	node := bubble.Start(t, config)
-	receiver, router := node.ConnectRouted(host.Options{})
+	receiver, router := node.ConnectRouted(host.Options{Key: testclient.Must(identity.New())})
 	r := &run{t: t, sender: node.Connect(host.Options{}), receiver: receiver, arrivals: map[string]int{}}
 	r.watchMissed()
 	send := w.open(r)

@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/internal/testbed/testclient"
 )
 
 // A consumerKind is one of the ways in which deliveries travel and are settled.
@@ -58,7 +60,7 @@ func connectFar(node *bubble.Node, roundTrip time.Duration) (*host.Runtime, *tes
 	link := testbed.Shape{Rate: 125_000_000, Delay: roundTrip / 2, Buffer: 16_000_000}
 	router.Up.SetShape(link)
 	router.Down.SetShape(link)
-	return node.ConnectThrough(router, host.Options{}), router
+	return node.ConnectThrough(router, host.Options{Key: testclient.Must(identity.New())}), router
 }
 
 // A record collects what handlers have seen.

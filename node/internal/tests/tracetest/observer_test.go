@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/host"
+	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/internal/hostopts"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
@@ -106,7 +107,7 @@ var observing = host.ConsumeOptions{Internal: hostopts.Access{Observe: true}}
 
 func TestOnlyPlainSubscriptionsObserve(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		me := bubble.Start(t, server.Config{}).Connect(host.Options{})
+		me := bubble.Start(t, server.Config{}).Connect(host.Options{Key: testclient.Must(identity.New())})
 		ctx := t.Context()
 		ignore := func(*host.Delivered) error { return nil }
 		_, queueErr := me.Queue("jobs").Consume(ctx, ignore, observing)

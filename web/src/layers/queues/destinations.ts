@@ -57,7 +57,10 @@ export interface Delivered<T = unknown> extends Omit<Properties, "ttl" | "delay"
 
 /** Options of `Queue.consume` and `Topic.subscribe`. */
 export interface ConsumeOptions {
-  /** Names a subscription that keeps collecting while this runtime is away. It belongs to the runtime's key. */
+  /**
+   * Names a subscription that keeps collecting while this runtime is away. It belongs to the runtime's key, so outside
+   * a page it needs `store` or `seed`.
+   */
   durable?: string;
   /**
    * A fixed number of messages to prefetch, up to 4,096. By default the number follows the handler's pace and the round
