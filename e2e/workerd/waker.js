@@ -85,15 +85,15 @@ export class Waker extends HyrouteObject {
     await this.ctx.storage.get("topic");
   }
 
-  async counting() {
-    await this.ctx.storage.get("count");
+  evict() {
+    this.ctx.abort("evicted");
   }
 
   async onMessage(message) {
     const { watch } = message.value;
     if (typeof message.value === "number") this.#note(message.value);
     if (watch) {
-      await this.ctx.storage.put({ topic: watch, count: 1 });
+      await this.ctx.storage.put("topic", watch);
       await this.#watch(await this.runtime(), watch);
     }
     message.reply(this.#settings);
@@ -114,6 +114,8 @@ async function control({ url }, env) {
     const limits = { deadline: 120_000, timeout: 120_000 };
     return Response.json((await request(env.HYROUTE_URL, "hyperty://localhost/backend", url, limits)).value);
   }
+  const evicted = searchParams.get("evict");
+  if (evicted) await Promise.allSettled([env.WAKERS.getByName(evicted).evict()]);
   skipped += Number(searchParams.get("skip"));
   const wasmBytes = memories.reduce((sum, { buffer }) => sum + buffer.byteLength, 0);
   return Response.json({ ...seen, rows, wasmBytes });

@@ -153,24 +153,23 @@ describe("an object that wakes", { concurrency: true }, () => {
     assert.deepEqual((await events("object-closing-2")).slice(0, 3), ["close and send", "destroyed", "fail"]);
   });
 
-  it("hibernates with what it has subscribed to on demand only if onStart reads its name", async (t) => {
+  it("stays awake for what it has subscribed to on demand, until onStart has done so", async (t) => {
     const { site, me, seen, events, rest } = await start(t);
-    const names = ["object-repeating", "object-forgetting", "object-counting"];
-    const watch = (name) => me.request(address(name), { watch: name });
-    const afterAMinute = async () => {
-      await rest(2000); // an object counts that minute from when it first finds itself idle
-      await seen("skip=60000");
+    const names = ["object-repeating", "object-forgetting"];
+    const publish = async (count) => {
       await rest();
       for (const name of names) await me.topic(name).publish("price");
+      for (const name of names) await poll(async () => (await events(name)).length === count);
     };
-    for (const name of names) await watch(name);
-    await afterAMinute();
-    await poll(() => /the consumer \S+object-forgetting has ended with hibernation/.test(site.workerd.output));
-    await watch("object-forgetting");
-    await afterAMinute();
-    const counts = () => Promise.all(names.map(async (name) => (await events(name)).length));
-    await poll(async () => (await counts()).join() === "2,1,2");
-    assert.deepEqual(Object.values((await seen()).wakes), [3, 2, 1]);
+    for (const name of names) await me.request(address(name), { watch: name });
+    await rest(2000); // an object counts the minute until its warning from when it first finds itself idle
+    await seen("skip=60000");
+    await publish(1);
+    assert.deepEqual(Object.values((await seen()).wakes), [1, 1]);
+    assert.match(site.workerd.output, /the consumer \S+object-forgetting keeps the object awake/);
+    await seen("evict=object-repeating");
+    await publish(2);
+    assert.deepEqual(Object.values((await seen()).wakes), [3, 1]);
   });
 });
 

@@ -8,8 +8,6 @@ export type ResourceKind = "consumer" | "temporary queue" | "room" | "log" | "lo
 export interface Resource<State> {
   /** An address below the runtime's URL that nothing else uses. */
   readonly address: string;
-  /** What the application has named to get it, if that is not its name. */
-  readonly subject?: string;
   ended(): boolean;
   /** It has work that is only in memory. */
   busy?(): boolean;

@@ -81,16 +81,13 @@ export class IdleMonitor {
   }
 
   // The platform evicts an instance that has no events, even if it has a timer.
-  #stayAwake(now: number): void {
+  #stayAwake(transient: string, now: number): void {
     if (this.#alarms.runtime === Infinity) this.#alarms.runtime = now + retryInterval;
     this.#awakeSince ??= now;
     if (now - this.#awakeSince < retryInterval) return;
     this.#awakeSince = Infinity;
-    void this.#resources.beginTrials().then(() => {
-      const { transient } = this.#resources;
-      const advice = "store its name, and set it up in onStart too, so that it can hibernate";
-      if (transient) console.warn(`hyroute: the ${transient} keeps the object awake; ${advice}`);
-    });
+    const advice = "set it up in onStart, so that it outlasts an eviction and the object can hibernate";
+    console.warn(`hyroute: the ${transient} keeps the object awake; ${advice}`);
   }
 
   #setAlarm(time: number): void {
@@ -108,7 +105,7 @@ export class IdleMonitor {
     const handling = this.#alarms.busy || client.endpoints.list().some((inbox) => inbox.runs.length > 0);
     const { transient, busy } = this.#resources;
     this.reviewListening();
-    if (transient) this.#stayAwake(now);
+    if (transient) this.#stayAwake(transient, now);
     else this.#awakeSince = undefined;
     if (this.#active || awaited || handling || transient || busy || this.#link.connecting) {
       this.#active = false;

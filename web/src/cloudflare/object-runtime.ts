@@ -12,14 +12,13 @@ import module from "./hyroute.wasm";
 import { IdleMonitor } from "./idle-monitor.ts";
 import { Listening } from "./listening.ts";
 import { NodeLink } from "./node-link.ts";
-import type { ObjectState, ObjectStorage } from "./platform.ts";
+import type { ObjectState } from "./platform.ts";
 import { type Identity, Rendezvous, silenceTimeout } from "./rendezvous.ts";
 import { Resources } from "./resources.ts";
 import { afterRunningWork } from "./running-work.ts";
 import { platformStorage } from "./shared-storage.ts";
 import { SqlStore } from "./sql-store.ts";
 import { attached, platformObject } from "./stand-ins.ts";
-import { StorageReads } from "./storage-reads.ts";
 
 /** The options of `connect` that apply to a HyrouteObject. */
 export type ObjectOptions = Pick<
@@ -58,7 +57,6 @@ export class ObjectRuntime {
   #superseded = deferred<never>();
   // Present until the run of a superseded instance has ended.
   #replacing: Promise<void> | undefined;
-  readonly #storage: ObjectStorage;
   readonly #deleteAll: () => Promise<void>;
   readonly #calls: ((me: Runtime) => void)[] = [];
   // Present from just before `onStart`.
@@ -82,7 +80,6 @@ export class ObjectRuntime {
 
   private constructor(ctx: ObjectState, env: unknown, application: Application) {
     const platform = platformStorage(ctx.storage);
-    this.#storage = platformObject(ctx.storage);
     this.#deleteAll = platform.deleteAll;
     this.#application = application;
     // The reset also undoes the writes of the handlers whose messages could not be marked as handled.
@@ -283,7 +280,6 @@ export class ObjectRuntime {
   }
 
   async #runOnStart(onStart: () => unknown, resources: Resources, superseded: Promise<never>): Promise<void> {
-    resources.reads = new StorageReads(this.#storage);
     try {
       const started = onStart();
       this.link.release();
@@ -293,8 +289,6 @@ export class ObjectRuntime {
     } catch (error) {
       await this.#interrupt();
       throw error;
-    } finally {
-      resources.reads.stop();
     }
   }
 }
