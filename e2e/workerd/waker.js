@@ -64,6 +64,14 @@ export class Waker extends HyrouteObject {
     });
   }
 
+  async resetting(me) {
+    await me.topic(this.name).subscribe(async ({ value }) => {
+      this.#note(value);
+      if (this.name.endsWith("-late")) await me.topic("progress").publish(value);
+      if (value === "bad") this.ctx.abort("out of memory");
+    });
+  }
+
   async closing(me) {
     const obey = async ({ value }) => {
       this.#note(value);

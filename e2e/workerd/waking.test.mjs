@@ -135,6 +135,20 @@ describe("an object that wakes", { concurrency: true }, () => {
     assert.ok(runs <= 4, `${runs} runs`); // the first reset has two suspects
   });
 
+  for (const when of ["early", "late"]) {
+    it(`gives up a topic's message that resets it ${when} in the handler`, async (t) => {
+      const { me, events } = await start(t);
+      const name = `object-resetting-${when}`;
+      await ask(me, name);
+      const dead = [];
+      await me.queue("dead-letters").consume(({ value }) => void dead.push(value));
+      for (const value of ["bad", "good"]) await me.topic(name).publish(value);
+      await poll(async () => dead.length > 0 && (await events(name)).includes("good"));
+      assert.deepEqual(dead, ["bad"]);
+      assert.match((await events(name)).join(), /^(bad,){5,6}good$/);
+    });
+  }
+
   it("runs a job that destroys it once, and returns another that fails afterwards", async (t) => {
     const { site, me, events } = await start(t);
     (await site.client({ name: "client" })).on("message", () => {});

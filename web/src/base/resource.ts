@@ -29,6 +29,8 @@ export interface Slot<State> {
   intact(): boolean;
   /** Ends that instance's resource at the node, because it cannot be continued. `notice` replaces its usual message. */
   discard(notice?: Uint8Array): void;
+  /** Precedes the handler of a delivery, which must await a promise. Throws if it has reset the object too often. */
+  begin?(delivery: number): Promise<void> | undefined;
   fill(resource: Resource<State>): void;
 }
 

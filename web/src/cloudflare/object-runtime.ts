@@ -57,6 +57,7 @@ export class ObjectRuntime {
   #superseded = deferred<never>();
   // Present until the run of a superseded instance has ended.
   #replacing: Promise<void> | undefined;
+  readonly #sync: () => Promise<void>;
   readonly #deleteAll: () => Promise<void>;
   readonly #calls: ((me: Runtime) => void)[] = [];
   // Present from just before `onStart`.
@@ -80,6 +81,7 @@ export class ObjectRuntime {
 
   private constructor(ctx: ObjectState, env: unknown, application: Application) {
     const platform = platformStorage(ctx.storage);
+    this.#sync = () => platformObject(ctx.storage).sync();
     this.#deleteAll = platform.deleteAll;
     this.#application = application;
     // The reset also undoes the writes of the handlers whose messages could not be marked as handled.
@@ -244,7 +246,7 @@ export class ObjectRuntime {
     await this.rendezvous.introduce();
     this.#identity = this.rendezvous.identity;
     const { url, name, domain } = this.#identity;
-    const resources = new Resources(() => session, this.listening.lostAt);
+    const resources = new Resources(() => session, this.listening.lostAt, this.#sync);
     const session: StoredSession = new StoredSession(this.store, {
       hibernation: resources,
       resume: this.link.resume(),

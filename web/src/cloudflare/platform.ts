@@ -17,6 +17,7 @@ interface Transaction extends AlarmStorage {
 }
 
 export interface ObjectStorage extends SqlStorage, AlarmStorage {
+  sync(): Promise<void>;
   deleteAll(...options: unknown[]): Promise<void>;
   transaction<T>(action: (transaction: Transaction) => T, ...options: unknown[]): Promise<Awaited<T>>;
 }

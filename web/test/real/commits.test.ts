@@ -39,7 +39,11 @@ async function start(t: TestContext, store: MemoryStore, resume?: ResumePoint) {
     const { snapshot } = assertStored(store, live);
     assert.deepEqual(normalise(snapshot), normalise(session.client.loop.checkpoint()!.snapshot));
   };
-  const resources = new Resources(() => session, 0);
+  const resources = new Resources(
+    () => session,
+    0,
+    async () => {},
+  );
   const hooks = { hibernation: resources, keepsKeys: true, stored: check, resume };
   const session: CheckedSession = new CheckedSession(store, hooks);
   // The runtime takes a failed check for a failed write, and only closes.
