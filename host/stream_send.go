@@ -45,7 +45,7 @@ type StreamOptions struct {
 // If the source is a regular *os.File, a *bytes.Reader, a *strings.Reader, or an *io.SectionReader with a Size in o, a
 // failure leaves its position unchanged. Sending the source again resumes after the bytes that a [SaveFolder] or a
 // browser has kept. Such a source is read a second time before its last bytes are sent, and the stream fails if the
-// content has changed.
+// content has changed. A success leaves it at its end, where a further send fails with UnsupportedPayload.
 //
 // A receiver allows 256 concurrent streams from one runtime. Further streams wait until one ends.
 //
@@ -55,6 +55,10 @@ func (r *Runtime) SendStream(ctx context.Context, to string, source io.Reader, o
 	offer, body, err := o.offer(r, source, rest != nil)
 	if err != nil {
 		return 0, err
+	}
+	if isUsedUp(rest) {
+		err = errors.New("the source of the stream was already read to its end; seek to its start, or open it again")
+		return 0, &Error{Code: UnsupportedPayload, To: to, Err: err}
 	}
 	remote, err := r.address(to)
 	if err != nil {
@@ -132,6 +136,18 @@ func remainder(source io.Reader) *io.SectionReader {
 		return nil
 	}
 	return io.NewSectionReader(source.(io.ReaderAt), at, math.MaxInt64)
+}
+
+// isUsedUp reports whether a result of remainder is empty because its source has been read.
+func isUsedUp(rest *io.SectionReader) bool {
+	if rest == nil {
+		return false
+	}
+	if _, start, _ := rest.Outer(); start == 0 {
+		return false
+	}
+	n, err := rest.ReadAt(make([]byte, 1), 0)
+	return n == 0 && err == io.EOF
 }
 
 // rereader returns the function for Transfer.Reread, which reads the source a second time to detect changes. It returns

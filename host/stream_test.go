@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -114,6 +116,30 @@ func TestStreamFromABadSourceFailsAtBothEnds(t *testing.T) {
 		wantInterrupted(t, err, reason)
 		wantInterrupted(t, next(t, outcomes), reason)
 	}
+}
+
+func TestStreamFromAUsedUpSourceIsRefused(t *testing.T) {
+	a, b := streamPair(t, discardStreams(make(chan error, 8)))
+	path := filepath.Join(t.TempDir(), "notes")
+	check(t, os.WriteFile(path, []byte("text"), 0o600))
+	file, err := os.Open(path)
+	check(t, err)
+	defer file.Close()
+	send := func(source io.Reader, want int64) {
+		t.Helper()
+		if n, err := a.SendStream(testContext(t), b.Address(), source, StreamOptions{}); n != want || err != nil {
+			t.Errorf("sent %d of %d bytes of a %T: %v", n, want, source, err)
+		}
+	}
+	for _, source := range []io.ReadSeeker{file, strings.NewReader("text"), bytes.NewReader([]byte("text"))} {
+		send(source, 4)
+		_, err = a.SendStream(testContext(t), b.Address(), source, StreamOptions{})
+		wantError(t, err, UnsupportedPayload, "already read")
+		_, err = source.Seek(1, io.SeekStart)
+		check(t, err)
+		send(source, 3)
+	}
+	send(strings.NewReader(""), 0)
 }
 
 func TestStreamCutOffIsAnError(t *testing.T) {

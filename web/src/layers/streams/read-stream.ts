@@ -9,6 +9,8 @@ export interface ReadStream {
   readonly start?: number;
   readonly bytesRead?: number;
   readonly readableLength?: number;
+  readonly readableDidRead?: boolean;
+  readonly readableFlowing?: boolean | null;
   once?(event: "open", listener: () => void): unknown;
 }
 

@@ -1,11 +1,18 @@
 import { readBlob } from "../../base/bytes.ts";
 import { typeName } from "../../base/capture.ts";
-import { HyrouteError } from "../../base/errors.ts";
+import { HyrouteError, messageOf } from "../../base/errors.ts";
 import type { ReadRange } from "./block-hashes.ts";
 import { type ReadStream, reopener } from "./read-stream.ts";
 import type { StreamSource } from "./types.ts";
 
 const bytesPerRange = 1 << 20;
+// The iterators and Node.js streams that a send has taken, and the iterables that have given one a chunk.
+const taken = new WeakSet<object>();
+const yielded = new WeakSet<object>();
+
+interface Chunks extends AsyncIterable<unknown>, ReadStream {
+  destroy?(): void;
+}
 
 /** Any kind of source, with what it says about itself. */
 export interface Source {
@@ -27,16 +34,15 @@ export function openSource(source: StreamSource): Source {
   const bytes = bytesOf(source);
   if (bytes)
     return { ...fromIterator([bytes].values()), size: bytes.length, range: async (at, end) => bytes.slice(at, end) };
-  const given: Partial<File & ReadableStream & { destroy(): void; path: unknown }> = Object(source);
+  const given: Partial<File & ReadableStream> = Object(source);
   if (typeof given.stream === "function" || /^(?:Blob|File)$/.test(typeName(source))) return fromBlob(source as File);
   const { _range: range }: { _range?: ReadRange } = Object(source); // of a `fileSource`
   if (range) return { ...fromIterator(readInRanges(range, 0, given.size!)), name: given.name, size: given.size, range };
-  if (given.getReader) return fromStream(source as ReadableStream);
-  const iterator = given[Symbol.asyncIterator]?.();
-  const name = typeof given.path === "string" ? given.path.split(/[/\\]/).at(-1) : undefined; // of an fs.ReadStream
-  // A Node.js Readable ignores `return` before its first read and during a pending one.
-  if (iterator)
-    return { ...fromIterator(iterator, () => given.destroy?.()), name, reopen: reopener(given as ReadStream) };
+  if (given.getReader) {
+    if (given.locked || isDisturbed(source as ReadableStream)) throw alreadyRead();
+    return fromStream(source as ReadableStream);
+  }
+  if (given[Symbol.asyncIterator]) return fromIterable(source as Chunks);
   throw new HyrouteError(
     "unsupported-payload",
     `cannot stream a value of type ${typeName(source)}: use a File, Blob, buffer, ReadableStream or async iterable`,
@@ -92,9 +98,46 @@ async function* readWhole(blob: Blob): AsyncGenerator<Uint8Array> {
   yield await readBlob(blob);
 }
 
+function fromIterable(source: Chunks): Source {
+  const iterator = source[Symbol.asyncIterator]();
+  // All iterators of a Node.js Readable share its bytes.
+  const reader = "readableFlowing" in source ? source : iterator;
+  if (taken.has(reader) || source.readableDidRead || source.readableFlowing) throw alreadyRead();
+  taken.add(reader);
+  // A Node.js Readable ignores `return` before its first read and during a pending one.
+  const { cancel } = fromIterator(iterator, () => source.destroy?.());
+  let empty = true;
+  return {
+    name: typeof source.path === "string" ? source.path.split(/[/\\]/).at(-1) : undefined, // of an fs.ReadStream
+    reopen: reopener(source),
+    cancel,
+    async read() {
+      const result = await iterator.next();
+      // Only this shows that a new iterator wraps one that is used up.
+      if (empty && result.done && yielded.has(source)) throw alreadyRead();
+      if (empty && !result.done) yielded.add(source);
+      empty = false;
+      return result;
+    },
+  };
+}
+
+// The platform tells this in no other way.
+function isDisturbed(stream: ReadableStream): boolean {
+  try {
+    if (typeof Response === "function") new Response(stream);
+    return false;
+  } catch (error) {
+    return /disturbed|already|used/i.test(messageOf(error));
+  }
+}
+
+function alreadyRead(): HyrouteError {
+  const text = "cannot stream a source that is locked, or was already read or sent: make a new one for each send";
+  return new HyrouteError("unsupported-payload", text);
+}
+
 function fromStream(stream: ReadableStream): Source {
-  if (stream.locked)
-    throw new HyrouteError("unsupported-payload", "cannot stream a ReadableStream that is locked or was already sent");
   const reader = stream.getReader();
   return { read: () => reader.read(), cancel: (reason) => reader.cancel(reason) };
 }
