@@ -68,15 +68,17 @@ func (d *Delivered) JSON(v any) error {
 	if d.IsCBOR() {
 		return cborAsJSON(d.Body, v)
 	}
-	return json.Unmarshal(bytes.TrimPrefix(d.Body, []byte("\uFEFF")), v)
+	return json.Unmarshal(d.withoutBOM(), v)
 }
+
+func (d *Delivered) withoutBOM() []byte { return bytes.TrimPrefix(d.Body, []byte("\uFEFF")) }
 
 // Decode reads a JSON or CBOR body into v, as Message.Decode does.
 func (d *Delivered) Decode(v any) error {
 	if d.IsCBOR() {
 		return cborvalue.Unmarshal(d.Body, v)
 	}
-	return d.JSON(v)
+	return unmarshalExactly(d.withoutBOM(), v)
 }
 
 // ConsumeOptions configure a consumer. The zero value works.

@@ -94,9 +94,13 @@ func (m *Message) IsCBOR() bool { return m.content.Form == message.CBOR }
 func (m *Message) Raw() any { return rawValue(m.content.Form, m.content.Body) }
 
 // Decode reads a JSON or CBOR value into v. Unlike JSON, it keeps the bytes, big integers and NaN of a CBOR value.
+// An any, a map[string]any or a []any gets an integer beyond 2^53 as an int64, or else as a *big.Int.
 func (m *Message) Decode(v any) error {
-	if m.IsCBOR() {
+	switch m.content.Form {
+	case message.CBOR:
 		return cborvalue.Unmarshal(m.content.Body, v)
+	case message.JSON:
+		return unmarshalExactly(m.content.Body, v)
 	}
 	return m.JSON(v)
 }

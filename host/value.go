@@ -80,6 +80,7 @@ func encode(value any) (form message.Form, body []byte, err error) {
 		if body, err = json.Marshal(value); err != nil {
 			err = fmt.Errorf("%w%s", err, location(value))
 		} else {
+			body = markFloats(value, body)
 			err = findLoss(value, body)
 		}
 	}

@@ -32,6 +32,26 @@ func TestCBORArrivesIntact(t *testing.T) {
 	}
 }
 
+func TestLargeNumbersKeepTheirDigitsAndType(t *testing.T) {
+	want := map[string]any{
+		"id": int64(1234567890123456789), "text": `" 100000000000000000000`, "safe": float64(maxSafeInteger),
+		"list": []any{int64(-maxSafeInteger - 2), new(big.Int).Lsh(big.NewInt(1), 70), 1e20, -float64(1 << 60), 0.5},
+	}
+	form, body, err := encode(want)
+	check(t, err)
+	if got := (&Message{content: message.Content{Form: form, Body: body}}).Value(); !reflect.DeepEqual(got, want) {
+		t.Errorf("%s has the value %#v", body, got)
+	}
+	var job map[string]any
+	check(t, (&Delivered{Body: body}).Decode(&job))
+	if !reflect.DeepEqual(job, want) {
+		t.Errorf("%s is decoded as %#v", body, job)
+	}
+	if unmarshalExactly([]byte(strings.Repeat("1", maxDigits+1)), new(any)) == nil {
+		t.Error("an integer beyond the limit was read")
+	}
+}
+
 func TestValuesAreCapturedAtTheCall(t *testing.T) {
 	r, ctx := startNode(t).ready(t, Options{}), testContext(t)
 	buffer := []byte{1}

@@ -1,4 +1,5 @@
 import { decode } from "./cbor.ts";
+import { parseJson } from "./exact-json.ts";
 import { formBytes, formCbor, formJson } from "./value.ts";
 import { concat, fromUtf8, type Bytes } from "./bytes.ts";
 import { readVarint, varint } from "./frame.ts";
@@ -77,7 +78,7 @@ export function decodeContent(bytes: Bytes, more: Bytes[] = []): Content | undef
   content.value = text;
   if ((flags & 3) === formJson) {
     try {
-      content.value = JSON.parse(text);
+      content.value = parseJson(text);
     } catch {
       return undefined;
     }

@@ -1,3 +1,5 @@
+import { parseJson } from "./exact-json.ts";
+
 /** A message as it travels in JSON between a runtime and its Message Node. */
 export interface Json {
   id: number;
@@ -16,7 +18,7 @@ export const maxJson = 1024 * 1024;
 export function readJson(text: string): Json | string {
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = parseJson(text);
   } catch {
     return "json: not JSON";
   }

@@ -2,6 +2,7 @@ import { utf8 } from "./bytes.ts";
 import { type Captured, capture, isPlainJson, typeName, unsupported } from "./capture.ts";
 import { encode, readBlobs } from "./cbor.ts";
 import { HyrouteError } from "./errors.ts";
+import { writeJson } from "./exact-json.ts";
 
 /** Content forms, by their number on the wire (docs/internals/frames.md). */
 export const formBytes = 0;
@@ -51,7 +52,7 @@ export function ownedBytes({ form, bytes }: Body): Body["bytes"] {
 }
 
 function json(value: unknown): Body {
-  return { form: formJson, bytes: utf8(JSON.stringify(value)) };
+  return { form: formJson, bytes: utf8(writeJson(value)) };
 }
 
 async function encodeLater({ value, blobs }: Captured): Promise<Uint8Array> {

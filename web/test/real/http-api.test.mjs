@@ -71,6 +71,17 @@ test("a user with any ID reads its own inbox, by a grant or by a right, and no o
   }
 });
 
+test("a backend's 64-bit ID keeps its digits", async (t) => {
+  const me = await open(t, node.url, { token: await token("ids") });
+  const id = 1234567890123456789n;
+  await call("POST", "logs/inbox.ids", new Blob([`{"id":${id}}`], { type: "application/json" }));
+  const values = [];
+  for await (const item of (await (await me.join("inbox.ids")).openLog()).read({ follow: false })) {
+    if (item.type === "entry") values.push(item.value);
+  }
+  assert.deepEqual(values, [{ id }]);
+});
+
 test("a new device reads the inbox, and then follows it", async (t) => {
   const append = () => run("sh", ["-c", example("sh", "inbox")], { env: { ...process.env, HYROUTE_TOKEN: backend } });
   await append();

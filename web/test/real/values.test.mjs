@@ -42,6 +42,8 @@ const intact = [
   new DataView(Uint8Array.of(7).buffer),
   Float64Array.of(1, 2.5, 3).subarray(1),
   BigInt64Array.of(-5n),
+  { numbers: [1e20, -(2 ** 60), 2 ** 53, 1e21], text: " 100000000000000000000" },
+  2 ** 60,
   [NaN, -Infinity, -0, 2 ** 60, 0.1],
   ...[Int8Array, Uint8ClampedArray, Int16Array, Uint16Array, Int32Array, Uint32Array, Float32Array].map((type) =>
     type.of(1, 100),

@@ -1,5 +1,6 @@
 import { decode } from "../../base/cbor.ts";
 import { HyrouteError, messageOf } from "../../base/errors.ts";
+import { parseJson } from "../../base/exact-json.ts";
 import type { Delivered, Properties, PropertyValue } from "./destinations.ts";
 import { readProperty } from "./properties.ts";
 
@@ -93,7 +94,7 @@ function readValue({ from, contentType = "", text, body }: Job): unknown {
   if (!/^application\/(?:[^;]*\+)?json\s*(?:;|$)/i.test(contentType))
     return text || /^text\//i.test(contentType) ? decoder.decode(body) : body;
   try {
-    return JSON.parse(decoder.decode(body).replace(/^\ufeff/, ""));
+    return parseJson(decoder.decode(body).replace(/^\ufeff/, ""));
   } catch (cause) {
     throw new HyrouteError("unsupported-payload", `message from ${from} is not valid JSON: ${messageOf(cause)}`, {
       cause,

@@ -1,6 +1,7 @@
 import { type Deferred, deferred, inMicrotask } from "../../base/async.ts";
 import { type Bytes, fromUtf8, utf8 } from "../../base/bytes.ts";
 import { decode as decodeCbor } from "../../base/cbor.ts";
+import { parseJson } from "../../base/exact-json.ts";
 import { inCurrentZone } from "../../base/frameworks.ts";
 import { HoldUpMonitor, holdUpWarning } from "../../base/hold-up.ts";
 import type { Path } from "../../base/lines.ts";
@@ -355,5 +356,5 @@ export function decode(form: number, bytes: Bytes): unknown {
   if (form === formCbor) return decodeCbor(bytes);
   const text = fromUtf8(bytes);
   if (text === undefined) throw new TypeError("the text is not valid UTF-8");
-  return form === formText ? text : JSON.parse(text);
+  return form === formText ? text : parseJson(text);
 }

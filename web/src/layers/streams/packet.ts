@@ -1,5 +1,7 @@
 // The wire format of streams (docs/internals/stream-protocol.md).
+
 import { type Bytes, fromUtf8 } from "../../base/bytes.ts";
+import { parseJson } from "../../base/exact-json.ts";
 
 export const Kind = {
   offer: 1,
@@ -83,7 +85,7 @@ export function decodeAbort(body: Bytes): { reason: string; text: string } {
 
 function decodeObject(body: Bytes): Record<string, unknown> {
   try {
-    return Object(JSON.parse(fromUtf8(body) ?? ""));
+    return Object(parseJson(fromUtf8(body) ?? ""));
   } catch {
     return {};
   }

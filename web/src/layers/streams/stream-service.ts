@@ -1,6 +1,7 @@
 import { canonical } from "../../base/address.ts";
 import { fromUtf8, utf8 } from "../../base/bytes.ts";
 import { HyrouteError } from "../../base/errors.ts";
+import { writeJson } from "../../base/exact-json.ts";
 import { checkOptions, type OptionNames } from "../../base/option-names.ts";
 import { badOption, defaultDeadline, duration } from "../../base/options.ts";
 import { report } from "../../base/report.ts";
@@ -65,11 +66,11 @@ export class StreamService implements Layer {
     const remote = canonical(Object(to).address ?? to);
     const source = openSource(given);
     let offer = offerOf(source, options, captured);
-    let body = utf8(JSON.stringify(offer));
+    let body = utf8(writeJson(offer));
     if (body.length > maxBody) {
       // A name and metadata that fit only without this field are still accepted.
       offer = { ...offer, resumable: undefined };
-      body = utf8(JSON.stringify(offer));
+      body = utf8(writeJson(offer));
     }
     if (body.length > maxBody)
       throw new HyrouteError(
