@@ -26,8 +26,8 @@ export function encodeValue(value: unknown): Body {
   if (value instanceof Uint8Array || (ArrayBuffer.isView(value) && typeName(value) === "Uint8Array")) {
     return { form: formBytes, bytes: value as Uint8Array };
   }
-  // An unpaired surrogate is not valid UTF-8, but JSON can escape it.
-  if (typeof value === "string" && !/\p{Surrogate}/u.test(value)) return { form: formText, bytes: utf8(value) };
+  // An unpaired surrogate becomes U+FFFD. JSON could escape it, but a receiver of text would then see quotes.
+  if (typeof value === "string") return { form: formText, bytes: utf8(value) };
   try {
     if (isPlainJson(value)) return json(value);
   } catch {

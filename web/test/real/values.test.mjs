@@ -51,6 +51,7 @@ const intact = [
   { ["__proto__"]: { admin: 1n } },
 ];
 const converted = [
+  ['Say "hi" \ud83d', 'Say "hi" \ufffd'],
   [
     { at: new Date(0), gone: undefined, list: [undefined] },
     { at: "1970-01-01T00:00:00.000Z", list: [null] },
