@@ -77,17 +77,23 @@ func encode(value any) (form message.Form, body []byte, err error) {
 		body, err = v.(cbor.Marshaler).MarshalCBOR()
 	default:
 		form = message.JSON
-		if body, err = json.Marshal(value); err != nil {
-			err = fmt.Errorf("%w%s", err, location(value))
-		} else {
-			body = markFloats(value, body)
-			err = findLoss(value, body)
+		body, err = encodeJSON(value)
+		if _, altered := errors.AsType[*alteredField](err); altered {
+			body, err = encodeJSON(new(errorReplacer).copy(reflect.ValueOf(value)).Interface())
 		}
 	}
 	if err != nil {
 		return form, body, &Error{Code: UnsupportedPayload, Err: err}
 	}
 	return form, body, nil
+}
+
+func encodeJSON(value any) ([]byte, error) {
+	body, err := json.Marshal(value)
+	if err != nil {
+		return nil, fmt.Errorf("%w%s", err, location(value))
+	}
+	return markFloats(value, body), findLoss(value, body)
 }
 
 // location names the field that encoding/json failed on, which its errors do not.

@@ -89,18 +89,38 @@ func TestUnsupportedValuesNameTheField(t *testing.T) {
 	}
 }
 
+type hiddenError struct{ text string }
+
+func (e *hiddenError) Error() string { return e.text }
+
+func TestNestedErrorsKeepTheirText(t *testing.T) {
+	cause := errors.New("declined")
+	list := []any{cause, nil, &struct{ Err error }{cause}, []byte{1}, time.Time{}}
+	_, body, err := encode(map[string]any{"list": list})
+	check(t, err)
+	const sent = `{"name":"Error","message":"declined"}`
+	if want := `{"list":[` + sent + `,null,{"Err":` + sent + `},"AQ==","0001-01-01T00:00:00Z"]}`; string(body) != want {
+		t.Errorf("got %s, want %s", body, want)
+	}
+	if list[0] != cause || list[2].(*struct{ Err error }).Err != cause {
+		t.Errorf("the caller's value has become %v", list)
+	}
+}
+
 func TestAlteredFieldsAreSentWithOneWarning(t *testing.T) {
 	type result struct {
 		ID  int
 		Err error
 	}
+	type concrete struct{ Err *hiddenError }
 	r, ctx := startNode(t).ready(t, Options{}), testContext(t)
 	for _, test := range []struct {
 		value any
 		want  string
 	}{
-		{result{1, errors.New("lost")}, `{"ID":1,"Err":{}}`},
-		{result{2, errors.New("lost")}, `{"ID":2,"Err":{}}`},
+		{result{1, errors.New("kept")}, `{"ID":1,"Err":{"name":"Error","message":"kept"}}`},
+		{concrete{&hiddenError{"lost"}}, `{"Err":{}}`},
+		{concrete{&hiddenError{"lost too"}}, `{"Err":{}}`},
 		{[]string{"a\xff"}, `["a\ufffd"]`},
 	} {
 		r.Post(Draft{To: r.Address(), Value: test.value})

@@ -73,6 +73,7 @@ export function capture(root: unknown): Captured {
     ancestors.add(value);
     let result: unknown;
     if (Array.isArray(value)) result = Array.from(value, (item, i) => child(i, item) ?? null);
+    else if (isError(value, type)) result = copyError(value);
     else if (type === "Object") result = copyFields(value);
     else if (ArrayBuffer.isView(value) || extendedType.test(type)) result = copyExtended(value, type);
     else result = copyUnsupported(value, type);
@@ -93,6 +94,12 @@ export function capture(root: unknown): Captured {
     }
     const fields = keys.map((key) => [key, child(key, (value as Record<string, unknown>)[key])]);
     return Object.fromEntries(fields.filter(([, field]) => field !== undefined));
+  }
+
+  // The stack stays here, because it shows the sender's code.
+  function copyError(error: Error): object {
+    if (path.length === 0 && Object.keys(error).length === 0) throw new Error("it is an Error; send { error }");
+    return copyFields(Object.assign({ name: error.name, message: error.message }, error));
   }
 
   function copyExtended(value: unknown, type: string): unknown {
@@ -135,6 +142,10 @@ export function capture(root: unknown): Captured {
   if (captured.field && illFormed) throw unsupported(illFormed, "CBOR text cannot contain an unpaired surrogate");
   if (omitted) warnOfOmission(omitted);
   return captured;
+}
+
+function isError(value: unknown, type: string): value is Error {
+  return value instanceof Error || type === "Error" || type === "DOMException";
 }
 
 // Once for each field, whichever item of an array it is in. The limit is for objects whose keys are data.

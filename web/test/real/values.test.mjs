@@ -63,7 +63,7 @@ const converted = [
   [runInNewContext("({ set: new Set([1]), empty: {} })"), { set: new Set([1]), empty: {} }],
   [
     { id: 1n, method() {}, list: [Symbol()], error: new Error("x") },
-    { id: 1n, list: [null], error: {} },
+    { id: 1n, list: [null], error: { name: "Error", message: "x" } },
   ],
 ];
 

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { runInNewContext } from "node:vm";
 import { capture } from "../../src/base/capture.ts";
+import { copyState } from "../../src/layers/rooms/arguments.ts";
 
 class Secret {
   #key = 1;
@@ -9,7 +11,7 @@ class Secret {
   }
 }
 
-const parts = [() => 1, Symbol("s"), /x/, new Error("x"), new WeakMap(), Promise.resolve(), new Secret()];
+const parts = [() => 1, Symbol("s"), /x/, new WeakMap(), Promise.resolve(), new Secret()];
 
 test("a part that cannot travel is left out as by JSON.stringify, with one warning for each field", (t) => {
   const warn = t.mock.method(console, "warn", () => undefined);
@@ -26,6 +28,22 @@ test("a part that cannot travel is left out as by JSON.stringify, with one warni
   assert.equal(warn.mock.callCount(), 16);
 });
 
+test("a nested error keeps its name, its message and its own fields, also in a member's state", (t) => {
+  const warn = t.mock.method(console, "warn", () => undefined);
+  const errors = [
+    Object.assign(new RangeError("a", { cause: "private" }), { code: 7 }),
+    new DOMException("b", "AbortError"),
+    runInNewContext("new TypeError('c')"),
+  ];
+  const expected = [
+    { name: "RangeError", message: "a", code: 7 },
+    { name: "AbortError", message: "b" },
+    { name: "TypeError", message: "c" },
+  ];
+  assert.deepEqual([capture(errors).value, copyState(errors)], [expected, expected]);
+  assert.equal(warn.mock.callCount(), 0);
+});
+
 test("a value of which nothing would arrive is refused", () => {
-  for (const part of parts) assert.throws(() => capture(part), { code: "unsupported-payload" });
+  for (const part of [...parts, new Error("x")]) assert.throws(() => capture(part), { code: "unsupported-payload" });
 });

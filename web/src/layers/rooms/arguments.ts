@@ -1,9 +1,9 @@
 // Checks what an application passes to a room.
-import { utf8 } from "../../base/bytes.ts";
+import { fromUtf8, utf8 } from "../../base/bytes.ts";
 import { HyrouteError } from "../../base/errors.ts";
 import { checkOptions, type OptionNames } from "../../base/option-names.ts";
 import { badOption, duration } from "../../base/options.ts";
-import { encodeValue, formBytes, formCbor } from "../../base/value.ts";
+import { encodeValue, formBytes, formCbor, formText } from "../../base/value.ts";
 import type { Delivery } from "./log.ts";
 import type { JoinOptions, RoomSendOptions } from "./types.ts";
 import { maxDirectLimit } from "./wire.ts";
@@ -56,10 +56,10 @@ export function deliveryOf(to: number, options: RoomSendOptions): Delivery {
 
 /** A copy of a state, as the others will see it. */
 export function copyState(state: unknown): unknown {
-  const { form, field = "value" } = encodeValue(state ?? null);
+  const { form, bytes, field = "value" } = encodeValue(state ?? null);
   if (form === formBytes || form === formCbor)
     throw new HyrouteError("unsupported-payload", `a member's state must be JSON, which cannot hold ${field}`);
-  const text = JSON.stringify(state ?? null);
+  const text = form === formText ? JSON.stringify(state) : fromUtf8(bytes as Uint8Array)!;
   const size = utf8(text).length;
   if (size > maxState)
     throw new HyrouteError("too-big", `the state has ${size} bytes of JSON; the limit is ${maxState}`);
