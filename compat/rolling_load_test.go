@@ -177,7 +177,7 @@ func startLogFlow(t *testing.T, url string) *orderedFlow {
 func openLog(t *testing.T, url, name string) *host.RoomLog {
 	room, err := connect(t, url).Join(t.Context(), name, host.JoinOptions{})
 	check(t, err)
-	log, err := room.OpenLog(t.Context(), host.RoomLogOptions{NoLive: true})
+	log, err := room.OpenLog(t.Context(), host.RoomLogOptions{})
 	check(t, err)
 	return log
 }

@@ -47,7 +47,9 @@ for (const directLimit of [0, 16])
   });
 
 await test("a log with refused appends, snapshots of both, and a deletion", options, async () => {
-  const logs = await Promise.all([released, current].map(async (me) => (await me.join("log", { secret })).openLog()));
+  const logs = await Promise.all(
+    [released, current].map(async (me) => (await me.join("log", { secret })).openLog({ live: true })),
+  );
   const write = async () => {
     for (const [i, log] of logs.entries()) {
       await log.append(`${i}a`);

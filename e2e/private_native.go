@@ -34,7 +34,7 @@ func (p *nativeParty) do(ctx context.Context, method string, o order) (failure s
 		err = p.rooms[o.Room].Broadcast(ctx, o.Text)
 	case "store":
 		var log *host.RoomLog
-		if log, err = p.rooms[o.Room].OpenLog(ctx, host.RoomLogOptions{NoLive: true}); err == nil {
+		if log, err = p.rooms[o.Room].OpenLog(ctx, host.RoomLogOptions{}); err == nil {
 			err = log.Append(ctx, o.Text)
 		}
 	case "leave":

@@ -26,7 +26,7 @@ func TestAPolicyAgainstAUserCoversTheNodesCopies(t *testing.T) {
 		open := func(r *host.Runtime) (*host.Room, *host.RoomLog) {
 			room, err := r.Join(ctx, fmt.Sprint("a.chat", i), host.JoinOptions{DirectLimit: new(0)})
 			host.Check(t, err)
-			log, err := room.OpenLog(ctx, host.RoomLogOptions{})
+			log, err := room.OpenLog(ctx, host.RoomLogOptions{Live: true})
 			host.Check(t, err)
 			return room, log
 		}

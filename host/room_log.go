@@ -16,8 +16,10 @@ import (
 
 // RoomLogOptions configure a member's use of the room's log.
 type RoomLogOptions struct {
-	// NoLive makes this member send entries only to the node, and read only stored entries, in the order of the log. By
-	// default, entries also travel directly between the members, and readers get them before they are stored.
+	// Live makes entries also travel directly between the members that set it. Readers then get them before they are
+	// stored, which they may never be. By default, a member reads only stored entries, in the order of the log.
+	Live bool
+	// NoLive has no effect. It is there for programs from when Live was the default.
 	NoLive bool
 	// NoTrim makes this member's appends mark the log as one that retention must never trim.
 	NoTrim bool
@@ -116,7 +118,7 @@ type RoomLog struct {
 // OpenLog returns the room's log, which the node creates on the first append. Call OpenLog once for each Room. Without
 // a deadline in ctx, the call times out after 30 s.
 func (r *Room) OpenLog(ctx context.Context, o RoomLogOptions) (*RoomLog, error) {
-	log, err := rooms.OpenLog(ctx, r.membership, stored.Options(o))
+	log, err := rooms.OpenLog(ctx, r.membership, stored.Options{Live: o.Live, NoTrim: o.NoTrim, Last: o.Last})
 	if err != nil {
 		return nil, r.publicError(err)
 	}

@@ -86,7 +86,7 @@ func (s *roomSink) join(ctx context.Context) (err error) {
 	}
 	go s.watch(s.room)
 	if s.target.kind == logKind {
-		s.log, err = s.room.OpenLog(ctx, host.RoomLogOptions{NoLive: true})
+		s.log, err = s.room.OpenLog(ctx, host.RoomLogOptions{})
 	}
 	return err
 }

@@ -77,7 +77,7 @@ func (o *logReading) open(ctx context.Context, r *host.Runtime, name string) (*h
 	if err != nil {
 		return nil, err
 	}
-	return room.OpenLog(ctx, host.RoomLogOptions{NoLive: true})
+	return room.OpenLog(ctx, host.RoomLogOptions{})
 }
 
 func (o *logReading) print(ctx context.Context, r *host.Runtime, name string, out io.Writer) error {

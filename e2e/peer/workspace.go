@@ -116,7 +116,7 @@ func (w *workspace) openDocument(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w.document, err = room.OpenLog(ctx, host.RoomLogOptions{})
+	w.document, err = room.OpenLog(ctx, host.RoomLogOptions{Live: true})
 	if err != nil {
 		return err
 	}

@@ -43,7 +43,7 @@ export class Listener extends HyrouteObject {
     const secret = this.#has("secret") ? `the secret of ${name}` : undefined;
     const room = await me.join(name, { secret, directLimit: this.#has("direct") ? 16 : 0 });
     this.#watch(room);
-    void this.#follow(await room.openLog());
+    void this.#follow(await room.openLog({ live: true }));
     me.register(`comm://localhost/board-${name}/changes`, ({ value }) => this.#record("publication", value));
   }
 

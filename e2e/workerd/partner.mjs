@@ -77,6 +77,6 @@ export class Partner {
     this.room.on("leave", ({ address }) => {
       if (address === this.address) this.leaves++;
     });
-    this.log = await this.room.openLog(patient);
+    this.log = await this.room.openLog({ ...patient, live: true });
   }
 }

@@ -15,7 +15,7 @@ const secret = "a secret that only these tests use";
 const lines = ["a", "b", "c", "d", "e", "f"];
 
 /** @type {(me: import("hyroute").Runtime, room: string, secret?: string) => Promise<RoomLog>} */
-const openLog = async (me, room, secret) => (await me.join(room, { secret })).openLog();
+const openLog = async (me, room, secret) => (await me.join(room, { secret })).openLog({ live: true });
 
 /** @param {RoomLog} log @param {import("hyroute").RoomLogReadOptions} [range] */
 async function read(log, range) {

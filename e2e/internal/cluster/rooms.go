@@ -56,7 +56,7 @@ func (c *Clients) StartRooms(ctx context.Context, nodes int) (*Rooms, error) {
 			if i > 0 {
 				continue
 			}
-			log, err := room.OpenLog(ctx, host.RoomLogOptions{NoLive: true})
+			log, err := room.OpenLog(ctx, host.RoomLogOptions{})
 			if err != nil {
 				return nil, err
 			}

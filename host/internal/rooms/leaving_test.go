@@ -89,7 +89,7 @@ func TestLeavingWaitsForAnAppendBehindThoseOfOtherRooms(t *testing.T) {
 		members := n.joinMany(10)
 		var logs []*stored.Log
 		for _, m := range members {
-			log, err := OpenLog(t.Context(), m, stored.Options{})
+			log, err := OpenLog(t.Context(), m, stored.Options{Live: true})
 			testbed.Check(t, err)
 			logs = append(logs, log)
 		}

@@ -84,7 +84,7 @@ func (l *logRun) reopen() {
 	l.member = l.join()
 	l.opening.Store(false)
 	var err error
-	l.reader, err = OpenLog(l.t.Context(), l.member, stored.Options{})
+	l.reader, err = OpenLog(l.t.Context(), l.member, stored.Options{Live: true})
 	l.must(err)
 	l.restart(true)
 }
@@ -230,7 +230,7 @@ func TestFaultyNodeWithTheLog(t *testing.T) {
 		var logs []*stored.Log
 		for i := range 1 + writerCount {
 			members = append(members, r.join())
-			log, err := OpenLog(r.t.Context(), members[i], stored.Options{})
+			log, err := OpenLog(r.t.Context(), members[i], stored.Options{Live: true})
 			r.must(err)
 			logs = append(logs, log)
 		}

@@ -69,7 +69,7 @@ func TestFaultyNodeWithPagesAndErasures(t *testing.T) {
 		r.log.history = history
 		var logs []*stored.Log
 		for range writerCount {
-			log, err := OpenLog(r.t.Context(), r.join(), stored.Options{NoLive: true})
+			log, err := OpenLog(r.t.Context(), r.join(), stored.Options{})
 			r.must(err)
 			logs = append(logs, log)
 		}

@@ -75,7 +75,7 @@ func (a *application) callLog(ctx context.Context, name string, with layertest.F
 	text := func(s string) stored.Value { return stored.Value{Form: message.Text, Body: []byte(s)} }
 	switch log := a.log.Load(); name {
 	case "openLog":
-		o := stored.Options{NoLive: with["live"] == false, NoTrim: with["trim"] == false}
+		o := stored.Options{Live: with["live"] == true, NoTrim: with["trim"] == false}
 		if log, err = OpenLog(ctx, a.membership.Load(), o); err != nil {
 			return nil, err
 		}

@@ -144,7 +144,7 @@ func TestAppendOnly(t *testing.T) {
 				who = as("max", writer, remover)
 			}
 			room := must(s.connect(who).Join(s.ctx, roomName, host.JoinOptions{}))
-			log := must(room.OpenLog(s.ctx, host.RoomLogOptions{NoTrim: true}))
+			log := must(room.OpenLog(s.ctx, host.RoomLogOptions{Live: true, NoTrim: true}))
 			_, snapshotErr := log.Snapshot(s.ctx, s.expectLog(log, "entry alice one;current;"), nil)
 			for _, err := range []error{snapshotErr, log.Append(s.ctx, "two")} {
 				if manages {

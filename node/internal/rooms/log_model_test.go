@@ -64,7 +64,7 @@ func (r *logRun) enter(c *client) (*host.Room, *host.RoomLog) {
 	o := r.options
 	o.DirectLimit = new([]int{0, 16, 16}[r.random.IntN(3)])
 	room := must(c.Join(r.ctx, roomName, o))
-	return room, must(room.OpenLog(r.ctx, host.RoomLogOptions{NoLive: r.random.IntN(5) == 0}))
+	return room, must(room.OpenLog(r.ctx, host.RoomLogOptions{Live: r.random.IntN(5) != 0}))
 }
 
 func (r *logRun) run(rounds int) {

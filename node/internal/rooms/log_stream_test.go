@@ -34,7 +34,7 @@ func joinRouted(t *testing.T, n *bubble.Node, link testbed.Shape, o host.JoinOpt
 	router.Up.SetShape(link)
 	router.Down.SetShape(link)
 	room := must(n.ConnectThrough(router, host.Options{}).Join(t.Context(), roomName, o))
-	return routedLog{must(room.OpenLog(t.Context(), host.RoomLogOptions{NoLive: true})), room, router}
+	return routedLog{must(room.OpenLog(t.Context(), host.RoomLogOptions{})), room, router}
 }
 
 // follow passes on the log's entries until ctx ends. The reader waits while nobody takes them.

@@ -18,7 +18,7 @@ import (
 
 func (c *client) openLog(room string, o host.JoinOptions) (*host.RoomLog, error) {
 	ctx := c.site.Load().ctx
-	return must(c.Join(ctx, room, o)).OpenLog(ctx, host.RoomLogOptions{})
+	return must(c.Join(ctx, room, o)).OpenLog(ctx, host.RoomLogOptions{Live: true})
 }
 
 func (s *site) log(room string, o host.Options) *host.RoomLog {
@@ -155,7 +155,7 @@ func TestErasingWaitsForALiveEntry(t *testing.T) {
 	t.Parallel()
 	s := startSite(t, longGrace, "")
 	a, b := s.directPair()
-	log, moderated := must(a.OpenLog(s.ctx, host.RoomLogOptions{})), must(b.OpenLog(s.ctx, host.RoomLogOptions{}))
+	log, moderated := must(a.OpenLog(s.ctx, host.RoomLogOptions{Live: true})), must(b.OpenLog(s.ctx, host.RoomLogOptions{Live: true}))
 	next, stop := iter.Pull2(moderated.Read(s.ctx, host.RoomLogReadOptions{}))
 	defer stop()
 	next()
@@ -179,8 +179,8 @@ func TestEntriesTakeDirectPathsWhileTheNodeIsDown(t *testing.T) {
 	s := newSite(t, server.Config{DataDir: t.TempDir(), RoomGrace: longGrace})
 	s.start()
 	a, b := s.directPair()
-	log := must(a.OpenLog(s.ctx, host.RoomLogOptions{}))
-	next, stop := iter.Pull2(must(b.OpenLog(s.ctx, host.RoomLogOptions{})).Read(s.ctx, host.RoomLogReadOptions{}))
+	log := must(a.OpenLog(s.ctx, host.RoomLogOptions{Live: true}))
+	next, stop := iter.Pull2(must(b.OpenLog(s.ctx, host.RoomLogOptions{Live: true})).Read(s.ctx, host.RoomLogReadOptions{}))
 	defer stop()
 	next()
 	s.stop()
@@ -204,7 +204,7 @@ func TestLeavingSaysWhatWasNotStored(t *testing.T) {
 	t.Parallel()
 	s := startSite(t, longGrace, "")
 	m := s.join("a", 0, host.Options{})
-	log := must(m.OpenLog(s.ctx, host.RoomLogOptions{}))
+	log := must(m.OpenLog(s.ctx, host.RoomLogOptions{Live: true}))
 	m.client.moveTo(nil)
 	stored := make(chan error)
 	go func() { stored <- log.Append(s.ctx, 1, 2) }()

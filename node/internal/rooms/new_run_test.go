@@ -21,7 +21,7 @@ func TestNewRunThatJoinsNothingEndsWhatTheOldOneHeld(t *testing.T) {
 		o := host.Options{Key: must(identity.New())}
 		old, router := n.ConnectRouted(o)
 		room := must(old.Join(t.Context(), roomName, host.JoinOptions{}))
-		log := must(room.OpenLog(t.Context(), host.RoomLogOptions{}))
+		log := must(room.OpenLog(t.Context(), host.RoomLogOptions{Live: true}))
 		withoutFollowers := held()
 		for range 20 {
 			go func() {

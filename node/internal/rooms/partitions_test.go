@@ -52,7 +52,7 @@ func TestRoomAwayFromTheOwner(t *testing.T) {
 	// Whoever has taken the room's name cannot lock out those with the secret of its log.
 	right, wrong := host.JoinOptions{Secret: secret}, host.JoinOptions{Secret: "another " + secret}
 	first := ann.enter(t, room, "first", right)
-	check(t, must(first.OpenLog(a.ctx, host.RoomLogOptions{})).Append(a.ctx, "entry"))
+	check(t, must(first.OpenLog(a.ctx, host.RoomLogOptions{Live: true})).Append(a.ctx, "entry"))
 	check(t, first.Leave(a.ctx))
 	ann.enter(t, room, "squatter", wrong)
 	wantError(t, ann.tryJoin(room), host.Refused, "wrong-secret")
@@ -105,8 +105,8 @@ func TestCrashes(t *testing.T) {
 		a.expect("join b")
 		pairs = append(pairs, []*member{a, b})
 	}
-	written := must(pairs[0][0].OpenLog(owner.ctx, host.RoomLogOptions{}))
-	read := must(pairs[0][1].OpenLog(owner.ctx, host.RoomLogOptions{}))
+	written := must(pairs[0][0].OpenLog(owner.ctx, host.RoomLogOptions{Live: true}))
+	read := must(pairs[0][1].OpenLog(owner.ctx, host.RoomLogOptions{Live: true}))
 	check(t, written.Append(owner.ctx, "before"))
 
 	underTraffic(pairs[2], func() {

@@ -68,12 +68,12 @@ func TestFirstMemberAfterARestartCannotLockOthersOut(t *testing.T) {
 func TestTheSecretOfTheLogIsNeverLockedOut(t *testing.T) {
 	s := startSite(t, longGrace, "")
 	author := must(s.joinWith("author", shared, 0))
-	check(t, must(author.OpenLog(s.ctx, host.RoomLogOptions{})).Append(s.ctx, "text"))
+	check(t, must(author.OpenLog(s.ctx, host.RoomLogOptions{Live: true})).Append(s.ctx, "text"))
 	check(t, author.Leave(s.ctx))
 
 	must(s.joinWith("visitor", "the secret of last year", 0))
 	_, err := s.joinWith("stranger", "neither of these two secrets", 0)
 	wantError(t, err, host.Refused, "wrong-secret")
 	reader := must(s.joinWith("reader", shared, 0))
-	s.expectLog(must(reader.OpenLog(s.ctx, host.RoomLogOptions{})), "entry text;current;")
+	s.expectLog(must(reader.OpenLog(s.ctx, host.RoomLogOptions{Live: true})), "entry text;current;")
 }

@@ -24,14 +24,14 @@ for (const decision of [false, "ask"]) {
     for (const sender of senders) {
       const own = await sender.join("chat", { directLimit: 0 });
       await own.broadcast("text");
-      await (await own.openLog()).append("text");
+      await (await own.openLog({ live: true })).append("text");
       await own.leave(); // it waits until the broadcast is delivered
       await sender.topic("news").publish("text");
       await sender.queue("jobs").send("text");
     }
 
     const entries = [];
-    const log = await room.openLog();
+    const log = await room.openLog({ live: true });
     for await (const item of log.read({ follow: false })) if (item.type === "entry") entries.push(item);
     const users = async (messages) => (await messages).map(({ user }) => user);
     for (const copies of [broadcasts, publications, entries]) assert.deepEqual(await users(copies), ["ann"]);

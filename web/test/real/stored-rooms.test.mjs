@@ -35,7 +35,10 @@ async function count(log, total, from = { counts: {}, position: undefined }) {
 for (const joinOptions of [{ directLimit: 0 }, { directLimit: 16, secret: randomUUID() }])
   test(`directLimit ${joinOptions.directLimit}: entries come once and in order across kills`, async (t) => {
     const node = await durableNode(t);
-    const members = [await enter(t, node, joinOptions), await enter(t, node, joinOptions)];
+    const members = [
+      await enter(t, node, joinOptions, { live: true }),
+      await enter(t, node, joinOptions, { live: true }),
+    ];
     const [total, appends] = [2 * 2 * 400, []];
     const write = (n) => {
       for (let i = 0; i < n; i++) {
@@ -62,6 +65,21 @@ for (const joinOptions of [{ directLimit: 0 }, { directLimit: 16, secret: random
     await node.start();
     assert.deepEqual((await count((await enter(t, node, joinOptions)).log, total)).counts, { 0: 800, 1: 800 });
   });
+
+test("a reader gets an entry that is not stored only if it has asked for live ones", async (t) => {
+  const node = await durableNode(t);
+  for (const options of [{}, { live: true }]) {
+    const { log } = await enter(t, node, { directLimit: 16 }, options);
+    await log.append("first");
+    const stored = [];
+    for await (const item of log.read()) {
+      if (item.type === "current") void log.append("last");
+      if (item.value === "last" && item.own) stored.push(item.stored);
+      if (stored.length > 0) break;
+    }
+    assert.deepEqual(stored, [!options.live]);
+  }
+});
 
 test("values keep their form, a snapshot may be large, and leaving stores what is pending", async (t) => {
   const node = await durableNode(t);

@@ -242,7 +242,7 @@ eachSeed("the log", async (random, honest) => {
   const node = new FaultyNode();
   const { log } = node;
   const rooms = [await node.join(), await node.join(), await node.join(), await node.join()];
-  const [reader, ...writers] = await Promise.all(rooms.map((room) => room.openLog()));
+  const [reader, ...writers] = await Promise.all(rooms.map((room) => room.openLog({ live: true })));
   const sequences = writers.map(() => new Sequence());
   const follower = new Follower(reader!, sequences, honest);
   const faults = honest ? (page: Page): Page => page : pageFaults(random, node);

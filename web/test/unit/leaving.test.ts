@@ -70,7 +70,7 @@ test("a room gives up on a large message when nothing moves", async () => {
 test("a room that leaves waits for its append behind those of rooms that stay", async () => {
   const node = new FaultyNode();
   const rooms = await joinMany(node, 10);
-  const logs = await Promise.all(rooms.map((room) => room.openLog()));
+  const logs = await Promise.all(rooms.map((room) => room.openLog({ live: true })));
   const warnings = slowDown(node);
   const stored = Promise.all(logs.map((log) => log.append(payload)));
   const left = rooms.at(-1)!.leave();

@@ -88,8 +88,8 @@ func (r *round) lane() {
 func (r *round) room() {
 	writer := must(r.backend.Join(r.ctx, r.name, host.JoinOptions{}))
 	reader := must(r.partner.Join(r.ctx, r.name, host.JoinOptions{}))
-	r.follow(must(reader.OpenLog(r.ctx, host.RoomLogOptions{})))
-	log := must(writer.OpenLog(r.ctx, host.RoomLogOptions{}))
+	r.follow(must(reader.OpenLog(r.ctx, host.RoomLogOptions{Live: true})))
+	log := must(writer.OpenLog(r.ctx, host.RoomLogOptions{Live: true}))
 	r.deliver(func(text string) error { return log.Append(r.ctx, text) })
 	check(writer.Broadcast(r.ctx, r.name))
 	check(reader.Leave(r.ctx))

@@ -69,7 +69,7 @@ func (r *round) visit() visitor {
 	r.deliver(func(text string) error { return r.backend.Queue(replies.Address()).Send(r.ctx, text) })
 
 	own := must(v.Join(r.ctx, r.name, host.JoinOptions{State: r.name}))
-	r.follow(must(own.OpenLog(r.ctx, host.RoomLogOptions{})))
+	r.follow(must(own.OpenLog(r.ctx, host.RoomLogOptions{Live: true})))
 	return v
 }
 
@@ -77,7 +77,7 @@ func (r *round) closingVisitor() {
 	v := r.visit()
 	lobby := must(v.Join(r.ctx, "lobby", host.JoinOptions{State: r.name}))
 	r.deliver(func(text string) error { return lobby.Broadcast(r.ctx, text) })
-	log := must(lobby.OpenLog(r.ctx, host.RoomLogOptions{Last: 1}))
+	log := must(lobby.OpenLog(r.ctx, host.RoomLogOptions{Live: true, Last: 1}))
 	r.deliver(func(text string) error { return log.Append(r.ctx, text) })
 	check(v.Close())
 }

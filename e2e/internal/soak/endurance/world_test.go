@@ -145,7 +145,7 @@ func (w *world) startResident(t *testing.T, name string, node *server.Server, mo
 			}
 		}
 	}()
-	w.follow(must(r.lobby.OpenLog(ctx, host.RoomLogOptions{})))
+	w.follow(must(r.lobby.OpenLog(ctx, host.RoomLogOptions{Live: true})))
 	return r
 }
 

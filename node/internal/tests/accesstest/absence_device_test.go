@@ -79,7 +79,7 @@ func (d *kiosk) subscribe(ctx context.Context) {
 	if room, err := d.runtime.Join(ctx, "r", host.JoinOptions{}); err == nil {
 		d.unsubscribe = append(d.unsubscribe, func() { room.Leave(ctx) })
 		go d.followRoom(ctx, room)
-		go d.followLog(ctx, must(room.OpenLog(ctx, host.RoomLogOptions{NoLive: true})))
+		go d.followLog(ctx, must(room.OpenLog(ctx, host.RoomLogOptions{})))
 	}
 }
 

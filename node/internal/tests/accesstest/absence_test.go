@@ -98,7 +98,7 @@ func newAbsenceRun(t *testing.T, seed int, tally map[string]int) *absenceRun {
 		for range r.room.Events(t.Context()) {
 		}
 	}()
-	r.log = must(r.room.OpenLog(t.Context(), host.RoomLogOptions{NoLive: true}))
+	r.log = must(r.room.OpenLog(t.Context(), host.RoomLogOptions{}))
 	r.device = &kiosk{node: r.node, router: r.node.StartRouter(), key: must(identity.New()), user: deviceUsers[0]}
 	r.device.pattern = pick(r.generator, "", ".#")
 	r.device.selector = pick(r.generator, "", "wanted = true")

@@ -112,7 +112,7 @@ func (r *run) watchEvents(u *user, protocol string, pattern name, outcome testcl
 func (r *run) causeEvents(writer *host.Runtime) {
 	ctx, room := context.Background(), fmt.Sprint("room", r.next())
 	r.logf("the log of %s is written and deleted", room)
-	log := must(must(writer.Join(ctx, room, host.JoinOptions{})).OpenLog(ctx, host.RoomLogOptions{}))
+	log := must(must(writer.Join(ctx, room, host.JoinOptions{})).OpenLog(ctx, host.RoomLogOptions{Live: true}))
 	must(0, log.Append(ctx, "entry"))
 	must(0, log.Delete(ctx))
 	r.deliver(letter{id: "log.changed " + room, to: target{kind: topic, name: logChanged}}, false)

@@ -26,7 +26,7 @@ func TestASnapshotReplacesOnlyWhatItsSenderMayErase(t *testing.T) {
 		u := &user{name: id, rights: rights{{name{"rooms", "chat"}, "", append(uses, send, consume)}}}
 		runtime := r.connectRuntime(r.login(u, nil).Token)
 		t.Cleanup(func() { runtime.Close() })
-		return must(must(runtime.Join(ctx, "chat", host.JoinOptions{})).OpenLog(ctx, host.RoomLogOptions{NoLive: true}))
+		return must(must(runtime.Join(ctx, "chat", host.JoinOptions{})).OpenLog(ctx, host.RoomLogOptions{}))
 	}
 	ann, bob, moderator := open("ann"), open("bob"), open("moderator", manage)
 	expect := func(by *host.RoomLog, allowed bool, what string) {

@@ -156,7 +156,7 @@ func (r *untrustedRun) join(t target) *membership {
 			}
 		}
 	}()
-	options := host.RoomLogOptions{NoLive: r.chance(50), NoTrim: r.chance(30)}
+	options := host.RoomLogOptions{Live: !r.chance(50), NoTrim: r.chance(30)}
 	r.joined[t.key()] = &membership{room, must(room.OpenLog(ctx, options))}
 	return r.joined[t.key()]
 }

@@ -106,7 +106,7 @@ func (r *run) withLog(use func(context.Context, *host.RoomLog)) {
 	runtime := must(host.Connect(ctx, r.node.URL(), options))
 	defer runtime.Close()
 	room := must(runtime.Join(ctx, r.prefix+".room", host.JoinOptions{}))
-	use(ctx, must(room.OpenLog(ctx, host.RoomLogOptions{})))
+	use(ctx, must(room.OpenLog(ctx, host.RoomLogOptions{Live: true})))
 }
 
 func (r *run) appendToLog() {

@@ -112,7 +112,7 @@ type visitor struct {
 
 func (s *site) arrive(name string, urls []string) visitor {
 	r := s.connect(name, urls)
-	v := visitor{r, name, must(must(r.Join(s.ctx, name, host.JoinOptions{})).OpenLog(s.ctx, host.RoomLogOptions{}))}
+	v := visitor{r, name, must(must(r.Join(s.ctx, name, host.JoinOptions{})).OpenLog(s.ctx, host.RoomLogOptions{Live: true}))}
 	s.expectVisitors(1, v)
 	return v
 }

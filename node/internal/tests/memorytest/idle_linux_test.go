@@ -60,7 +60,7 @@ func follow(ctx context.Context, r *host.Runtime, name string, received func()) 
 	if err != nil {
 		return err
 	}
-	log, err := room.OpenLog(ctx, host.RoomLogOptions{NoLive: true})
+	log, err := room.OpenLog(ctx, host.RoomLogOptions{})
 	if err != nil {
 		return err
 	}

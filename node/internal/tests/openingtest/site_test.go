@@ -81,7 +81,7 @@ func (s *site) join(r *host.Runtime, name, secret string) *host.Room {
 }
 
 func (s *site) openLog(room *host.Room) *host.RoomLog {
-	log, err := room.OpenLog(s.t.Context(), host.RoomLogOptions{})
+	log, err := room.OpenLog(s.t.Context(), host.RoomLogOptions{Live: true})
 	testbed.Check(s.t, err)
 	return log
 }

@@ -87,9 +87,9 @@ func room(r *run) sendFunc {
 }
 
 func roomLog(r *run) sendFunc {
-	reading, err := join(r, r.receiver).OpenLog(r.t.Context(), host.RoomLogOptions{})
+	reading, err := join(r, r.receiver).OpenLog(r.t.Context(), host.RoomLogOptions{Live: true})
 	testbed.Check(r.t, err)
-	writing, err := join(r, r.sender).OpenLog(r.t.Context(), host.RoomLogOptions{})
+	writing, err := join(r, r.sender).OpenLog(r.t.Context(), host.RoomLogOptions{Live: true})
 	testbed.Check(r.t, err)
 	go follow(r, reading)
 	return func(text string) error { return writing.Append(r.t.Context(), text) }

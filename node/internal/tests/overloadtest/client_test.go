@@ -70,7 +70,7 @@ func (x *client) listen(ctx context.Context, runtime *host.Runtime) (err error) 
 		return err
 	}
 	go x.readRoom(ctx)
-	if x.log, err = x.room.OpenLog(ctx, host.RoomLogOptions{}); err != nil {
+	if x.log, err = x.room.OpenLog(ctx, host.RoomLogOptions{Live: true}); err != nil {
 		return err
 	}
 	go x.followLog(ctx)

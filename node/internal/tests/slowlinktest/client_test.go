@@ -124,7 +124,7 @@ func (c *client) subscribe() {
 }
 
 func (c *client) openLog(f flow) {
-	log, err := c.rooms[f.room].OpenLog(c.run.ctx, host.RoomLogOptions{NoLive: f.noLive})
+	log, err := c.rooms[f.room].OpenLog(c.run.ctx, host.RoomLogOptions{Live: !f.noLive})
 	if !c.run.judge.succeeded(err, "client %d opens a log", c.index) {
 		return
 	}

@@ -42,7 +42,7 @@ const logs = new WeakMap<Room, Promise<RoomLog>>();
 
 function logOf(room: Room | null | undefined, last: number): Promise<RoomLog> {
   if (!room) return Promise.reject(new HyrouteError("closed", "useRoomLog: the room is not joined"));
-  const log = logs.get(room) ?? room.openLog({ live: false, last, deadline: Infinity });
+  const log = logs.get(room) ?? room.openLog({ last, deadline: Infinity });
   logs.set(room, log);
   log.catch(() => logs.delete(room));
   return log;

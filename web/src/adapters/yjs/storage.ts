@@ -149,7 +149,7 @@ export class Storage {
 
   async #open(): Promise<void> {
     // Edits travel as broadcasts, which members without storage understand too.
-    const log = await this.#room.openLog({ live: false, trim: false, deadline: Infinity });
+    const log = await this.#room.openLog({ trim: false, deadline: Infinity });
     if (this.#halted || (this.#leaving && this.#unsaved.reader)) return;
     this.#unsaved.reader?.halt();
     this.#unsaved.reader = this;

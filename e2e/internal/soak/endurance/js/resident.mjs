@@ -36,7 +36,7 @@ const features = {
 
   async rooms(me, name) {
     const room = await me.join(`open.${name}`, { secret: `the long secret of ${name}` });
-    const log = await room.openLog();
+    const log = await room.openLog({ live: true });
     await room.broadcast(name);
     await log.append(name);
     for await (const item of log.read()) if (item.value === name) break;
@@ -76,7 +76,7 @@ const features = {
 export async function reside(me, measure) {
   const seen = { broadcasts: 0, entries: 0, jobs: 0, streams: 0 };
   const lobby = await me.join("open.lobby");
-  const log = await lobby.openLog();
+  const log = await lobby.openLog({ live: true });
   const board = new HyrouteProvider(me, "open.board", new Doc());
   const follow = async () => {
     for await (const item of log.read()) if (item.type === "entry") seen.entries++;

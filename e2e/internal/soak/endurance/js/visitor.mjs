@@ -31,7 +31,7 @@ export async function visit({ url, resident, name, token, vanishes }, module, So
   await until(board.awareness, "change", () => board.awareness.getStates().size > 1);
   if (globalThis.RTCPeerConnection) await direct;
   await lobby.broadcast(name, { latest: name, unordered: true });
-  await (await lobby.openLog()).append(name);
+  await (await lobby.openLog({ live: true })).append(name);
   await me.sendStream(resident, new Uint8Array(20_000), { name });
   await me.request(resident, name, { lane: name, timeout: 60_000 }).catch((error) => {
     throw new Error(`the round of ${name} failed: ${error.cause?.value ?? error}`);
