@@ -38,6 +38,12 @@ export class Waker extends HyrouteObject {
     (await me.join(this.name)).on("message", note);
   }
 
+  /** It is slow in each start but the first. */
+  async slow(me) {
+    if (seen.wakes[this.name] > 1) await scheduler.wait(7000);
+    await this.listening(me);
+  }
+
   async deaf(me) {
     await me.join(this.name);
   }

@@ -121,6 +121,21 @@ describe("an object that wakes", { concurrency: true }, () => {
     );
   });
 
+  it("keeps its room and its subscriptions through an eviction and a slow start", async (t) => {
+    const { me, seen, events, rest } = await start(t);
+    const name = "object-slow";
+    await ask(me, name);
+    const room = await me.join(name);
+    room.on("leave", () => assert.fail("the object has left"));
+    await rest(2000);
+    await seen(`evict=${name}`);
+    await Promise.all([room.broadcast("move"), me.topic(`${name}.plain`).publish("price")]);
+    await me.queue(`${name}.jobs`).send("job");
+    await poll(async () => (await events(name)).length >= 3);
+    assert.deepEqual((await events(name)).sort(), ["job", "move", "price"]);
+    assert.deepEqual([(await seen()).wakes[name], room.host.address], [2, address(name)]);
+  });
+
   it("counts a reset against the job that caused it", async (t) => {
     const settings =
       "addressSettings:\n  - {match: object-crashing, maxDeliveryAttempts: 3, deadLetter: 'queue:///failed'}\n";

@@ -263,6 +263,7 @@ export class ObjectRuntime {
     this.#session = session;
     this.#me = me;
     this.#resources = resources;
+    resources.expectMessages();
     const { port } = session.client;
     port.watch((change) => {
       resources.notice(change);
