@@ -113,14 +113,14 @@ func (u *unacked) requeue(d *Delivery, from *consumer, blame jobblame.Blame) *de
 	return nil
 }
 
-// deliversOnce reports whether a message that a consumer may have begun must become a dead letter, even if the end of
+// deliversOnce reports whether a message that a consumer may have begun must be given up, even if the end of
 // that consumer was not its fault. A subscription that ends with its consumer has nobody to deliver it to again.
 func (q *queue) deliversOnce(d *Delivery) bool {
-	if d.charge.limits.settings.Attempts != 1 || q.volatile && !q.shared {
+	settings := &d.charge.limits.settings
+	if settings.Attempts != 1 || q.volatile && !q.shared {
 		return false
 	}
-	_, hasTarget := q.failed.target(d)
-	return hasTarget
+	return keyOf(settings.DeadLetter) != keyOf(q.destination) // a dead-letter queue would have to discard it
 }
 
 // renew moves a message to a new Delivery, so that the previous consumer cannot settle the next attempt through d.

@@ -35,8 +35,13 @@ func (x *texts) expect(t *testing.T, what string, want ...string) {
 }
 
 func TestOneAttemptRunsNoJobTwice(t *testing.T) {
+	t.Run("with dead letters", func(t *testing.T) { loseWorker(t, "queue:///dead", "0", "1", "2") })
+	t.Run("without", func(t *testing.T) { loseWorker(t, "discard") })
+}
+
+func loseWorker(t *testing.T, deadLetter string, wantDead ...string) {
 	synctest.Test(t, func(t *testing.T) {
-		node := startConfigured(t, "addressSettings: [{match: jobs, maxDeliveryAttempts: 1, deadLetter: 'queue:///dead'}]")
+		node := startConfigured(t, "addressSettings: [{match: jobs, maxDeliveryAttempts: 1, deadLetter: '"+deadLetter+"'}]")
 		me := node.Connect(host.Options{})
 		for n := range 5 {
 			testbed.Check(t, me.Queue("jobs").Send(t.Context(), strconv.Itoa(n)))
@@ -59,7 +64,7 @@ func TestOneAttemptRunsNoJobTwice(t *testing.T) {
 		testbed.Check(t, err)
 		time.Sleep(time.Minute)
 		begun.expect(t, "the lost worker", "0", "1", "2")
-		dead.expect(t, "the dead letters", "0", "1", "2")
+		dead.expect(t, "the dead letters", wantDead...)
 		later.expect(t, "the next worker", "3", "4")
 	})
 }
