@@ -30,7 +30,7 @@ export interface Slot<State> {
   /** Ends that instance's resource at the node, because it cannot be continued. `notice` replaces its usual message. */
   discard(notice?: Uint8Array): void;
   /** Precedes the handler of a delivery, which must await a promise. Throws if it has reset the object too often. */
-  begin?(delivery: number): Promise<void> | undefined;
+  begin?(delivery: number, running: ReadonlySet<number>): Promise<void> | undefined;
   fill(resource: Resource<State>): void;
 }
 

@@ -5,8 +5,8 @@ const maxRuns = 5;
 // A reset undoes all since the last commit. So many deliveries after one get a commit each, which finds its cause.
 const watchedDeliveries = 64;
 
-/** The latest delivery whose handler has begun, and how often it has. */
-export type Begun = [delivery: number, runs: number];
+/** The latest deliveries whose handlers have begun, and how often they have. */
+export type Begun = [delivery: number, runs: number][];
 
 /** Counts the runs of a subscriber's handler across resets. The node sees them all as one delivery. */
 export class Attempts {
@@ -21,10 +21,12 @@ export class Attempts {
   }
 
   /** See `Slot.begin`. */
-  begin(delivery: number): Promise<void> | undefined {
-    const runs = this.begun?.[0] === delivery ? this.begun[1] : 0;
+  begin(delivery: number, running: ReadonlySet<number>): Promise<void> | undefined {
+    const runs = this.begun?.find(([begun]) => begun === delivery)?.[1] ?? 0;
     if (runs >= maxRuns) throw new PermanentError(`the object was reset ${runs} times while it handled this message`);
-    this.begun = [delivery, runs + 1];
+    // Those with a higher number began before a reset, and have yet to begin again.
+    const others = this.begun?.filter(([begun]) => begun > delivery || (begun < delivery && running.has(begun)));
+    this.begun = [...(others ?? []), [delivery, runs + 1]];
     return this.#watched-- > 0 ? this.#commit() : undefined;
   }
 }
