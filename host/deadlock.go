@@ -191,6 +191,7 @@ func (d *deadlocks) resolve(l *loop, c *call, hops []hop, ttl int) {
 	case c.posted.request == 0:
 		if victim.Sure || old {
 			l.stalls.release(l, c)
+			c.posted.stall.inCycle = true
 		}
 	case old && !slices.ContainsFunc(hops, func(h hop) bool { return !h.Sure }):
 		l.outbox.abandon(c.posted, found.asError(nil))

@@ -47,8 +47,9 @@ func (r *Runtime) finishListeners() {
 	if r.options.Store != "" {
 		return // the next run gets their messages again
 	}
-	_, own, _ := r.workers.caller()
-	if own != nil {
+	var own *Message
+	if _, handling, sure := r.workers.caller(); sure {
+		own = handling
 		own.Taken()
 	}
 	unfinished := func(l *loop) (messages []*Message) {

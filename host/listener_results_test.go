@@ -37,9 +37,10 @@ func TestClosingTellsTheSendersOfRunningListeners(t *testing.T) {
 		listener func(*host.Runtime)
 		want     host.Code
 	}{
-		"returns in time": {func(*host.Runtime) { time.Sleep(500 * time.Millisecond) }, ""},
-		"closes itself":   {func(r *host.Runtime) { r.Close() }, ""},
-		"never returns":   {func(r *host.Runtime) { <-r.Done() }, host.ListenerFailed},
+		"returns in time":         {func(*host.Runtime) { time.Sleep(500 * time.Millisecond) }, ""},
+		"closes itself":           {func(r *host.Runtime) { r.Close() }, ""},
+		"waits for its own close": {func(r *host.Runtime) { go r.Close(); <-r.Done() }, host.ListenerFailed},
+		"never returns":           {func(r *host.Runtime) { <-r.Done() }, host.ListenerFailed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -153,6 +154,39 @@ func TestListenerCallsTakeTurnsAroundTheirSends(t *testing.T) {
 		for _, s := range sent {
 			_, err := s.Result()
 			host.Check(t, err)
+		}
+	})
+}
+
+func TestSendBehindAFullWindowDoesNotSucceed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := serveInBubble(t, "")
+		server, client := n.Connect(host.Options{}), n.Connect(host.Options{})
+		succeeded := 0
+		ended := make(chan struct{})
+		server.Listen(func(m *host.Message) {
+			for m.Text() == "first" {
+				err := server.Send(context.Background(), m.From, make([]byte, 100_000))
+				if err != nil {
+					close(ended)
+					return
+				}
+				succeeded++
+			}
+		})
+		client.Post(host.Draft{To: server.Address(), Value: "first"})
+		client.Post(host.Draft{To: server.Address(), Value: "second"})
+		time.Sleep(10 * time.Second)
+		server.Close()
+		<-ended
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		arrived := 0
+		for range client.Messages(ctx) {
+			arrived++
+		}
+		if succeeded == 0 || succeeded > arrived {
+			t.Errorf("%d sends have succeeded, and %d have arrived", succeeded, arrived)
 		}
 	})
 }

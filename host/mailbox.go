@@ -26,6 +26,7 @@ type mailbox struct {
 	paused     map[string][]*Message // by paused sender, the messages that were passed over
 	passedOver int                   // messages in paused
 	unparking  []chan struct{}       // the parked workers that wait for a turn
+	neverParks bool                  // see maxUnparkWait
 
 	// With concurrency, only one message per key is in queue or being handled. The others wait in behind, which has an
 	// entry, possibly empty, for each such key.

@@ -4,10 +4,11 @@ import "time"
 
 // This file lets the messages of other senders begin while a listener waits for a send to its own sender. The waiting
 // worker is parked: it gives its turn to a new worker, and takes a turn back before its send returns. So no more
-// listener calls execute at once than the concurrency allows.
+// listener calls execute at once than the concurrency allows; maxUnparkWait has the exception.
 
-// maxUnparkWait is how long a send waits for a turn. The call that has the turn may need a lock that the sender holds.
-const maxUnparkWait = time.Second
+// maxUnparkWait is how long a send waits for a turn. After that, the call that has the turn probably needs a lock that
+// the sender holds. So the send returns, and no worker is parked again. web/src/api/inbox.ts has the same value.
+const maxUnparkWait = 5 * time.Second
 
 // park gives away the turn of the worker that is blocked in c. It reports false for a loop over Messages, which no
 // other worker can continue.
@@ -20,6 +21,9 @@ func (mb *mailbox) park(c *call) bool {
 	defer mb.mu.Unlock()
 	if c.parked || c.returning {
 		return true
+	}
+	if mb.neverParks {
+		return false
 	}
 	c.parked = true
 	handedOver := mb.handOverTurn()
@@ -45,6 +49,9 @@ func (mb *mailbox) unpark(c *call, closed <-chan struct{}) {
 	case <-turn:
 	case <-closed:
 	case <-time.After(maxUnparkWait):
+		mb.mu.Lock()
+		mb.neverParks = true
+		mb.mu.Unlock()
 	}
 }
 

@@ -30,7 +30,7 @@ const stuckAfter = time.Second
 // web/src/api/stalls.ts has the same value.
 const arrivalWait = time.Second
 
-var errHoldsUp = errors.New("it has not arrived, and other senders wait for the loop; use Listen, or Reply")
+var errHoldsUp = errors.New("it has not arrived, and other senders wait; use Reply")
 
 // maxOffline bounds the set of peers known to be offline.
 const maxOffline = 16384
@@ -49,6 +49,8 @@ type stall struct {
 	messages, bytes int
 	// gone is true if the receiver is offline or unknown. The limits on released messages then do not apply.
 	gone bool
+	// inCycle is true if the receiver's listener and this runtime's wait for each other, perhaps behind full windows.
+	inCycle bool
 
 	paused []*mailbox // those that hold back the receiver's own messages
 	// hasSends is true if some messages are no responses. Those wait for the receiver's listener, which may in turn wait
@@ -71,7 +73,7 @@ func (s *stalls) check(l *loop, c *call, backlog bool) bool {
 		if parked && !holdsSender && !c.worker.mailbox.waitsFor(c.handling) {
 			return false
 		}
-		if !c.arrived {
+		if stalled := s.receivers[c.posted.event.To]; !c.arrived && (stalled == nil || !stalled.inCycle) {
 			s.awaitArrival(l, c, parked)
 			return !c.blocked()
 		}
@@ -83,16 +85,18 @@ func (s *stalls) check(l *loop, c *call, backlog bool) bool {
 	return due
 }
 
-// awaitArrival has c checked again once the receiver has its message. If that is overdue and the worker is a loop,
-// it fails c so that other senders can go on.
+// awaitArrival has c checked again once the receiver has its message. If that is overdue and the worker is not
+// parked, it fails c so that other senders can go on.
 func (s *stalls) awaitArrival(l *loop, c *call, parked bool) {
 	to, mb := c.handling.From, c.worker.mailbox
-	if !c.followed {
-		c.followed = true
+	hasLeft := func() bool { return c.posted.maybeSent || c.posted.path == Local }
+	if !c.followed || c.overtaken && hasLeft() {
+		c.followed, c.followEnded, c.overtaken = true, false, false
 		probe := Draft{Deadline: time.Duration(c.posted.event.Deadline) * time.Millisecond}
 		probe.Internal.Done = func(err error) {
 			c.followEnded = true
-			c.arrived = err == nil
+			c.arrived = err == nil && hasLeft()
+			c.overtaken = err == nil && !c.arrived
 			if c.pausedSender {
 				mb.resume(to)
 			}

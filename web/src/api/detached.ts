@@ -22,6 +22,8 @@ interface Receiver {
   paused?: Set<Inbox> | undefined;
   /** Some are no responses. Those wait for its listener, which may in turn wait for the messages that are held back. */
   hasSends?: boolean;
+  /** Its listener and this runtime's were found to wait for each other, perhaps behind full windows. */
+  inCycle?: boolean;
   /** It has taken nothing for `stuckAfter` while it was paused. */
   stuck?: boolean;
   timer?: Timer | undefined;
@@ -45,6 +47,10 @@ export class DetachedSends {
     return this.#receivers.has(to);
   }
 
+  isInCycle(to: string): boolean {
+    return !!this.#receivers.get(to)?.inCycle;
+  }
+
   isStuck(to: string): boolean {
     return !!this.#receivers.get(to)?.stuck;
   }
@@ -57,7 +63,7 @@ export class DetachedSends {
   }
 
   /** Resolves a send now. The message stays in flight, and a later failure becomes a warning. */
-  add(posted: Pending): void {
+  add(posted: Pending, inCycle = false): void {
     const { to, call, path, size } = posted;
     const { promise: final, resolve, reject } = deferred<Sent>();
     resumeRun(call.run, posted.resolve, { outcome: "taken", path, final } as never);
@@ -68,6 +74,7 @@ export class DetachedSends {
     this.#receivers.set(to, receiver);
     receiver.results.add(final);
     receiver.bytes += size;
+    receiver.inCycle ||= inCycle;
     receiver.hasSends ||= call.code === undefined;
     const settled = (cause?: HyrouteError): void => {
       receiver.results.delete(final);

@@ -21,6 +21,8 @@ import { OpenRequests } from "./open-requests.ts";
 
 // An iterator that is dropped without `return` never ends its run, so only the latest ones are remembered.
 const maxLoops = 16;
+// host/mailbox_parking.go has the same value.
+const maxUnparkWait = 5000;
 const end = { done: true, value: undefined } as const;
 
 export const listenOptions: OptionNames<ListenOptions> = { concurrency: true };
@@ -60,12 +62,15 @@ export class Inbox {
   readonly #hooks: InboxHooks;
   readonly #running: Run[] = [];
   readonly #parked = new Set<Run>();
+  // The parked runs that wait for a turn, as the functions that resume them.
+  readonly #unparking = new Set<() => void>();
   readonly #loops: Run[] = [];
   readonly #readers: ((delivery?: Delivery) => void)[] = [];
   #listeners: readonly Listener[] = [];
   #asynchronous = false;
   #newListener = false;
   #draining = false;
+  #parks = true;
   #holdUp: HoldUpMonitor | undefined;
   #openRequests: OpenRequests | undefined;
   // The messages that `stop` keeps from the listeners.
@@ -86,9 +91,8 @@ export class Inbox {
     return this.runs.length > 0 || !!this.#openRequests?.any;
   }
 
-  /** Whether a run is a call of the listeners, and not an iteration of a loop. */
   canPark(run: Run): boolean {
-    return !this.#loops.includes(run);
+    return this.#parked.has(run) || (this.#parks && !this.#loops.includes(run));
   }
 
   isParked(run: Run): boolean {
@@ -102,8 +106,24 @@ export class Inbox {
     this.drain();
   }
 
-  unpark(run: Run): void {
-    this.#parked.delete(run);
+  /**
+   * Calls `resume` once the run may count towards `concurrency` again. If that takes long, the run that has its turn may
+   * be waiting for this one, as for a lock. So this one goes on, and no run is parked again.
+   */
+  unpark(run: Run, resume: () => void): void {
+    let cancel: (() => void) | undefined;
+    const goOn = (): void => {
+      cancel?.();
+      this.#unparking.delete(goOn);
+      this.#parked.delete(run);
+      resume();
+    };
+    if (this.#hasRoom || this.closed || !this.#parked.has(run)) return goOn();
+    this.#unparking.add(goOn);
+    cancel = after(maxUnparkWait, () => {
+      this.#parks = false;
+      goOn();
+    });
   }
 
   get #hasRoom(): boolean {
@@ -210,6 +230,7 @@ export class Inbox {
     this.acknowledgeIterations();
     this.#loops.splice(0).forEach(finishRun);
     this.#running.forEach(untrackRun);
+    this.#resumeParked();
     for (const reader of this.#readers.splice(0)) reader();
   }
 
@@ -217,6 +238,7 @@ export class Inbox {
   drain(): void {
     if (this.#draining) return;
     this.#draining = true;
+    if (this.#unparking.size > 0) this.#resumeParked();
     while (this.#hasRoom && this.#listeners.length + this.#readers.length > 0) {
       const delivery = !this.#hooks.paused() && this.queue.take();
       if (!delivery) break;
@@ -234,6 +256,13 @@ export class Inbox {
     this.#hooks.backlog(this);
     this.#holdUp ??= new HoldUpMonitor({ after }, () => this.#blocker(), () => this.#hooks.heldUp(this));
     this.#holdUp.start();
+  }
+
+  #resumeParked(): void {
+    for (const goOn of this.#unparking) {
+      if (!this.#hasRoom && !this.closed) return;
+      goOn();
+    }
   }
 
   /** The run that queued messages wait for: that of their sender, or else the one that took the last free place. */
@@ -267,7 +296,7 @@ export class Inbox {
 
   #finish(delivery: Delivery, run: Run): void {
     endRun(this.#running, run);
-    this.unpark(run);
+    this.#parked.delete(run);
     this.queue.finish(delivery);
     const { message } = delivery;
     // A refusal could overtake the response that was already given.

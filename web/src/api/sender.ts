@@ -19,9 +19,18 @@ import type { Call } from "../core/call.ts";
 import type { Home } from "../core/home.ts";
 import type { Outbox, Posted } from "../core/outbox.ts";
 import { currentRun, lastRun } from "../core/run.ts";
+import { onAwait } from "./on-await.ts";
 
 const defaultTimeout = 15_000;
 const maxWaiting = 16_384;
+
+/** What keeps listeners from stalling on their own calls. */
+export interface SendWatcher {
+  /** A message has entered the outbox. */
+  posted(posted: Posted): void;
+  /** Whether a message from this address is being handled. */
+  handles(from: string): boolean;
+}
 
 /** Validates calls, captures their values, and passes them to the outbox in call order. */
 export class Sender {
@@ -30,15 +39,14 @@ export class Sender {
   readonly #waiting = new Set<Posted>();
   readonly #outbox: Outbox;
   readonly #home: Home;
-  readonly #posted: (posted: Posted) => void;
+  readonly #watcher: SendWatcher;
   readonly #warn: (warning: Warning) => void;
   #ended: HyrouteError | undefined;
 
-  /** `posted` is called for each message that enters the outbox. */
-  constructor(outbox: Outbox, home: Home, posted: (posted: Posted) => void, warn: (warning: Warning) => void) {
+  constructor(outbox: Outbox, home: Home, watcher: SendWatcher, warn: (warning: Warning) => void) {
     this.#outbox = outbox;
     this.#home = home;
-    this.#posted = posted;
+    this.#watcher = watcher;
     this.#warn = warn;
   }
 
@@ -72,6 +80,7 @@ export class Sender {
     request: boolean,
     reply?: Reply,
   ): Promise<T> {
+    let answer: Call | undefined;
     const result: Promise<T> = new Promise((resolve, reject) => {
       const { signal } = options;
       const to = canonical(target);
@@ -80,6 +89,10 @@ export class Sender {
       if (this.#waiting.size + this.#outbox.early >= maxWaiting) throw rejection("too-many", to, false);
       const body = encodeValue(value);
       const call = this.#describe(options, body, request, reply);
+      if (!request && !reply && this.#watcher.handles(to)) {
+        answer = call;
+        call.unawaited = true;
+      }
       const posted: Posted = {
         msg: 0,
         call,
@@ -117,7 +130,10 @@ export class Sender {
       if (waits) this.#postLater(posted, head, ownedBytes(body));
       else this.#post(posted, head, body.bytes as Uint8Array);
     });
-    return result;
+    if (!answer) return result;
+    return onAwait(result, () => {
+      answer!.unawaited = false;
+    });
   }
 
   #replyFailed(cause: HyrouteError): void {
@@ -158,7 +174,7 @@ export class Sender {
 
   #post(posted: Posted, head: number[], bytes: Uint8Array): void {
     this.#outbox.post(posted, head, bytes);
-    this.#posted(posted);
+    this.#watcher.posted(posted);
   }
 
   #postLater(posted: Posted, head: number[], bytes: Body["bytes"]): void {

@@ -3,7 +3,7 @@ import { HyrouteError, type Warning } from "../base/errors.ts";
 import type { Message } from "../base/message.ts";
 import type { Sent } from "../base/options.ts";
 import type { Outbox, Posted } from "../core/outbox.ts";
-import { outsideRun, type Run } from "../core/run.ts";
+import { currentRun, outsideRun, type Run, resumeRun } from "../core/run.ts";
 import { CycleDetector } from "./cycles.ts";
 import { DetachedSends } from "./detached.ts";
 import type { Inbox } from "./inbox.ts";
@@ -67,6 +67,10 @@ export class StallMonitor {
     this.#schedule();
   }
 
+  handles(from: string): boolean {
+    return this.#runsBySender.has(from) || currentRun()?.delivery.message.from === from;
+  }
+
   /** A message was posted. */
   posted(posted: Posted): void {
     if (!isPending(posted)) return;
@@ -116,7 +120,7 @@ export class StallMonitor {
   }
 
   detach(posted: Pending): void {
-    this.#detached.add(posted);
+    this.#detached.add(posted, true);
   }
 
   stop(): void {
@@ -197,14 +201,14 @@ export class StallMonitor {
   }
 
   #unblock(run: Run, posted: Pending, waited: number): void {
-    if (!isPending(posted) || !isAnswer(run, posted)) return;
+    if (!isPending(posted) || !isAnswer(run, posted) || posted.call.unawaited) return;
     const gone = this.#gone.has((posted.call.replyTo ?? run.delivery.message).peer);
     if (!this.#holdsUp(run, posted, waited, gone)) return;
     if (!posted.call.replyTo) {
       const inbox = run.inbox as Inbox;
       const parked = this.#park(run, posted);
       if (parked && !inbox.queue.waitsFor(run.delivery) && !this.#blocksSender(run, posted, waited, gone)) return;
-      if (!posted.call.arrived) {
+      if (!posted.call.arrived && !this.#detached.isInCycle(posted.to)) {
         const overdue = waited >= arrivalWait || (gone && surelyWaitsFor(run, posted));
         this.#awaitArrival(run, posted, waited, overdue && !parked);
         return;
@@ -216,17 +220,15 @@ export class StallMonitor {
     if (!gone) this.#detached.pauseIfFull(posted.to, run.inbox as Inbox);
   }
 
-  /** Lets the messages of other senders begin while a send is pending. False for a loop, which cannot do that. */
+  /** Lets the messages of other senders begin while a send is pending. False if that cannot be, as in a loop. */
   #park(run: Run, posted: Pending): boolean {
     const inbox = run.inbox as Inbox;
     if (!inbox.canPark(run)) return false;
     if (inbox.isParked(run)) return true;
     const unparking =
       <T>(settle: (result: T) => void) =>
-      (result: T): void => {
-        inbox.unpark(run);
-        settle(result);
-      };
+      (result: T): void =>
+        inbox.unpark(run, () => resumeRun(posted.call.run, settle, result));
     posted.resolve = unparking(posted.resolve);
     posted.reject = unparking(posted.reject);
     outsideRun(() => inbox.park(run));
@@ -237,15 +239,21 @@ export class StallMonitor {
   #awaitArrival(run: Run, posted: Pending, waited: number, overdue: boolean): void {
     const { call, to } = posted;
     const inbox = run.inbox as Inbox;
+    const hasLeft = (): boolean => posted.path !== undefined;
+    if (call.overtaken && hasLeft()) {
+      call.overtaken = false;
+      call.probe = undefined;
+    }
     call.probe ??= this.#detector.follow(posted, null, call.deadline).then(
       () => {
-        call.arrived = true;
+        call.arrived = hasLeft();
+        call.overtaken = !call.arrived;
         if (!run.done) this.#unblock(run, posted, Math.max(waited, doubtfulWait));
       },
       () => undefined, // the send fails too
     );
     if (!overdue || !inbox.queue.hasOthersThan(to)) return;
-    const text = `send to ${to}: it has not arrived, and other senders wait for the loop; use a listener, or reply`;
+    const text = `send to ${to}: it has not arrived, and other senders wait; use reply`;
     this.#outbox.cancel(posted, new HyrouteError("deadlock", text, { maybe: true }));
     // The receiver's next message would hold up the others again.
     inbox.queue.pause(to);

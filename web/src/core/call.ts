@@ -37,9 +37,13 @@ export interface Call extends Head {
   cancelTimer?: () => void;
   /** When the call was first seen to keep a listener waiting. */
   waitingSince?: number;
+  /** It goes to the sender of a message that is being handled, and nothing awaits its promise so far. */
+  unawaited?: boolean;
   /** Of a send that holds up a listener: the probe behind it, which settles when the receiver has both. */
-  probe?: Promise<unknown>;
-  /** That probe was delivered. */
+  probe?: Promise<unknown> | undefined;
+  /** A probe has overtaken the send, which waits for room in the receiver's window. */
+  overtaken?: boolean;
+  /** The receiver has the send. */
   arrived?: boolean;
   /** The caller's promise was resolved early. */
   detached?: boolean;

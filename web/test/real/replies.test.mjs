@@ -301,3 +301,25 @@ test("a loop acknowledges a request that it has yet to answer", async (t) => {
   await until(async () => (await client.stats()).sessions.some(({ acknowledged }) => acknowledged > 0));
   await Promise.all([request.reply("answer"), asked]);
 });
+
+const greetings = {
+  "an awaited send": (server, to) => server.send(to, "working"),
+  "an ignored send": (server, to) => void server.send(to, "working").catch(ignore),
+};
+for (const [name, greet] of Object.entries(greetings)) {
+  test(`after ${name}, a listener's calls still run one at a time`, async (t) => {
+    const [server, ...clients] = await several(t, 6);
+    for (const client of clients) client.on("message", ignore);
+    const sent = clients.map((client) => client.send(server.address, "deposit"));
+    await queued(server, clients.length);
+    let balance = 0;
+    server.on("message", async ({ from }) => {
+      await greet(server, from);
+      const before = balance;
+      await sleep(20);
+      balance = before + 1;
+    });
+    await Promise.all(sent);
+    assert.equal(balance, clients.length);
+  });
+}

@@ -64,7 +64,7 @@ test("at rest nothing is handed over, not even behind a listener that is slow", 
   assert.deepEqual([seen, taken], [[1, 2, 3], [1, 2, 3]]);
 });
 
-test("defect 34: a listener that throws or rejects has the message all the same, and is told of", async () => {
+test("defect 34: a listener that throws or rejects fails its message, and is told of", async () => {
   const { box, push, taken, failed } = inbox();
   box.listen(() => {
     throw "thrown";
@@ -73,7 +73,7 @@ test("defect 34: a listener that throws or rejects has the message all the same,
   push(1);
   push(2);
   await turn();
-  assert.deepEqual(taken, [1, 2]);
+  assert.deepEqual(taken, ["listener-failed", "listener-failed"]);
   assert.deepEqual(failed.sort(), ["rejected", "rejected", "thrown", "thrown"]);
 });
 
