@@ -162,7 +162,8 @@ describe("HyrouteObject", { concurrency: 6 }, () => {
     assert.equal(await ask(me, { do: "consult", to: me.address }, "object-asking"), "blue");
     assert.equal((await ask(me, identify, "object-failing")).starts, 2);
     await site.workerd.prints(/onStart fails on purpose/);
-    await me.send(address("object-a"), { do: "fail" }, { deadline: patient.deadline });
+    const failing = me.send(address("object-a"), { do: "fail" }, { deadline: patient.deadline });
+    await assert.rejects(failing, { code: "listener-failed" });
     await site.workerd.prints(/onMessage fails on purpose/);
     const socket = new WebSocket(`${site.workerUrl}/object-a`);
     await once(socket, "open");
