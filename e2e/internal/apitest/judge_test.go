@@ -39,7 +39,12 @@ func expectOutcomes(t reporter, calls ...*call) {
 		if c.mayFail || c.sentAgainToPreviousKey(outcome) {
 			continue
 		}
-		expectSuccess(t, outcome)
+		if c.throws && outcome.Outcome == "delivered" {
+			t.fault(wrong, "%s succeeded although its listener threw", c.ID)
+		}
+		if !c.throws || outcome.Code != "listener-failed" {
+			expectSuccess(t, outcome)
+		}
 		awaitReceipt(t, c)
 		if c.nested != nil {
 			expectOutcomes(t, c.nested)

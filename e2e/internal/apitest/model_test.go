@@ -43,6 +43,7 @@ type call struct {
 	sender, receiver *testbed.Runtime
 	nested           *call
 	mayFail          bool // it races with a close or a restart; it must still settle in time, and truthfully
+	throws           bool // it is a send, and its listener throws
 	toNewKey         bool // the sender may still know the receiver by its previous key
 	created          time.Time
 }
@@ -86,6 +87,7 @@ func (m *model) newCall(kind string, from, to *endpoint, script control.Script, 
 		ID: script.ID, Kind: kind, From: from.address, To: to.address, Form: m.form(), Body: encode(script),
 		Deadline: generousDeadline,
 	}}
+	c.throws = script.Throw && kind == "send" && c.receiver.Driver.Language == "js"
 	c.toNewKey = to.owner.newKey
 	c.created = time.Now()
 	if mayFail {
