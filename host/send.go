@@ -51,8 +51,8 @@ type Draft struct {
 
 // A Receipt is the outcome of a successful send.
 type Receipt struct {
-	// Delivered is true if the receiver's listener has handled the message. It is false if a node accepted the message for a
-	// receiver that gives no receipt.
+	// Delivered is true if the receiver's listener has handled the message. It is false if a node accepted the message
+	// for a receiver that gives no receipt.
 	Delivered bool
 	// Path is the path that the message last took.
 	Path Path

@@ -28,8 +28,8 @@ const end = { done: true, value: undefined } as const;
 export const listenOptions: OptionNames<ListenOptions> = { concurrency: true };
 
 /**
- * Handles a message. If it returns a promise, the message counts as handled when that resolves. If it throws or rejects,
- * the sender gets `listener-failed`.
+ * Handles a message. If it returns a promise, the message counts as handled when that resolves. If it throws or
+ * rejects, the sender gets `listener-failed`.
  */
 export type Listener<Received = Message> = (message: Received) => unknown;
 
@@ -107,8 +107,8 @@ export class Inbox {
   }
 
   /**
-   * Calls `resume` once the run may count towards `concurrency` again. If that takes long, the run that has its turn may
-   * be waiting for this one, as for a lock. So this one goes on, and no run is parked again.
+   * Calls `resume` once the run may count towards `concurrency` again. If that takes long, the run that has its turn
+   * may be waiting for this one, as for a lock. So this one goes on, and no run is parked again.
    */
   unpark(run: Run, resume: () => void): void {
     let cancel: (() => void) | undefined;

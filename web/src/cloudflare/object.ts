@@ -44,7 +44,7 @@ export class HyrouteObject<
     return undefined;
   }
 
-  /** Handles a message to the object's address. It counts as handled when the returned promise settles. */
+  /** Handles a message to the object's address. If the returned promise rejects, so does the send. */
   onMessage(message: MessageAt<App, Own>): unknown {
     if (message.wantsReply) void (message as Message).reply("the object has no onMessage method", { code: 501 });
     throw new Error(`${this.constructor.name} got a message, but has no onMessage method`);
