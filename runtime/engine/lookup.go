@@ -40,11 +40,14 @@ func (l *lookup) start() {
 		return
 	}
 	l.code = known.Code
-	if l.code == codeNotFound {
+	if l.awaitsRegistration() {
 		l.watch()
 	}
 	l.table.timers.set(l, known.Until)
 }
+
+// awaitsRegistration reports whether the last answer holds until the entity registers, or its runtime returns.
+func (l *lookup) awaitsRegistration() bool { return l.code == codeNotFound || l.code == codeOffline }
 
 // watch subscribes to changes of the entity's registry entry, unless the lookup is already subscribed.
 func (l *lookup) watch() {
@@ -118,13 +121,9 @@ func (l *lookup) apply(a *RegistryAnswered) {
 		// A name that is derived from a key belongs to the runtime with that key, whatever the node says.
 		a = &RegistryAnswered{Code: codePinMismatch}
 	}
-	if a.Code != codeOK && !l.offline.IsZero() && !t.senders.awaits(l.entity) && l.draining.IsZero() {
-		// The lookup is only watching an offline owner. A registry that has just restarted does not know the entity
-		// yet, so keep the cached entry.
-		if known, _ := t.resolver.Known(l.entity); known.Runtime == l.offline || l.outgoing.empty() {
-			l.release()
-			return
-		}
+	if l.keepsOwner(a.Code) {
+		l.release()
+		return
 	}
 	lastOwner := t.resolver.Stale(l.entity).Runtime
 	t.resolver.Remember(l.entity, a.Code, a.Runtime, a.Sessions)
@@ -153,11 +152,26 @@ func (l *lookup) apply(a *RegistryAnswered) {
 			m.reject(l.failure(), false)
 		}
 	default:
-		if !l.outgoing.empty() && l.code == codeNotFound {
+		if !l.outgoing.empty() && l.awaitsRegistration() {
 			l.watch()
 		}
 		l.retryLater()
 	}
+}
+
+// keepsOwner reports whether a failed query leaves the cached entry as it is.
+func (l *lookup) keepsOwner(code uint64) bool {
+	t := l.table
+	if code == codeOK || t.senders.awaits(l.entity) || !l.draining.IsZero() {
+		return false
+	}
+	known, _ := t.resolver.Known(l.entity)
+	if l.offline.IsZero() {
+		// The owner was heard while the query was open, on a direct path, before its socket to the node is back.
+		return code == codeOffline && !known.Runtime.IsZero() && !t.sessions.Gone(known.Runtime)
+	}
+	// The lookup is only watching an offline owner. A registry that has just restarted does not know the entity yet.
+	return known.Runtime == l.offline || l.outgoing.empty()
 }
 
 // pollIfOffline schedules another query while messages are in flight to an offline owner. The subscription reports a
