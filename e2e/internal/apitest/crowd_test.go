@@ -22,7 +22,8 @@ const (
 // TestCrowds has many callers on one listener. The backend and each caller may or may not know WebRTC.
 func TestCrowds(t *testing.T) {
 	s := startSystem(t)
-	found := runSeeds(t, tier.Seeds(defaultCrowdSeeds), func(t reporter, seed int) { playCrowd(t, s, seed) })
+	// All JavaScript runtimes share one event loop, and a crowd has about four times as many as another program.
+	found := runSeeds(t, tier.Seeds(defaultCrowdSeeds), *workers/4, func(t reporter, seed int) { playCrowd(t, s, seed) })
 	s.checkLeaks(t, found)
 	found.summarize(t)
 }

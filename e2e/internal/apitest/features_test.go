@@ -39,7 +39,7 @@ func TestFeatures(t *testing.T) {
 	runNode := func(t testing.TB) *testbed.Node { return build.StartNode(t, "--config", config) }
 	s := system{runNode(t).URL(), [2]*testbed.Driver{build.StartGo(t), build.StartJS(t)}}
 	count := tier.Seeds(defaultFeatureSeeds)
-	found := runSeeds(t, count, func(t reporter, seed int) { playFeatures(t, s, runNode, seed) })
+	found := runSeeds(t, count, *workers, func(t reporter, seed int) { playFeatures(t, s, runNode, seed) })
 	s.checkLeaks(t, found)
 	found.summarize(t)
 }

@@ -49,7 +49,7 @@ func (r reporter) Fatalf(format string, args ...any) { r.fault(wrong, format, ar
 
 func TestSeeds(t *testing.T) {
 	s := startSystem(t)
-	found := runSeeds(t, tier.Seeds(defaultSeeds), func(t reporter, seed int) { play(t, s, seed) })
+	found := runSeeds(t, tier.Seeds(defaultSeeds), *workers, func(t reporter, seed int) { play(t, s, seed) })
 	t.Run("left on the node", func(t *testing.T) {
 		observer := s.drivers[0].Connect(t, control.Options{URL: s.node})
 		if count := observer.Do("consumers", "").Body; count != "0" {
@@ -61,10 +61,10 @@ func TestSeeds(t *testing.T) {
 }
 
 // runSeeds plays each seed as a subtest. Programs mostly wait, so -parallel's default would be too low.
-func runSeeds(t *testing.T, count int, play func(t reporter, seed int)) *findings {
+func runSeeds(t *testing.T, count, atOnce int, play func(t reporter, seed int)) *findings {
 	found := &findings{byKind: map[string][]string{}}
 	var running sync.WaitGroup
-	slots := make(chan struct{}, max(*workers, 1))
+	slots := make(chan struct{}, max(atOnce, 1))
 	for seed := tier.FirstSeed(); seed < tier.FirstSeed()+count; seed++ {
 		slots <- struct{}{}
 		running.Go(func() {
