@@ -1,24 +1,38 @@
+const awaited = Symbol("awaited");
+
+interface Watched extends Promise<unknown> {
+  [awaited]: () => void;
+}
+
+let chaining = false;
+
+function chain(method: "catch" | "finally"): PropertyDescriptor {
+  function value(this: Watched, handler: () => void): Promise<unknown> {
+    chaining = true;
+    const next = Promise.prototype[method].call(this, handler);
+    chaining = false;
+    return onAwait(next, this[awaited]);
+  }
+  return { value };
+}
+
+function get(this: Watched): PromiseConstructor {
+  if (!chaining) this[awaited]();
+  return Promise;
+}
+
+// A `constructor` on a promise itself would make V8 leave its fast path for all promises of the process.
+const prototype = Object.create(Promise.prototype, {
+  constructor: { get },
+  catch: chain("catch"),
+  finally: chain("finally"),
+});
+
 /**
- * Calls `awaited` when a promise is awaited, returned or chained with `then`, all of which read its `constructor`.
+ * Calls `callback` when a promise is awaited, returned or chained with `then`, all of which read its `constructor`.
  * `catch` and `finally` count only if their result is awaited.
  */
-export function onAwait<T>(promise: Promise<T>, awaited: () => void): Promise<T> {
-  let chaining = false;
-  const chain = (method: (handler: () => void) => Promise<unknown>): PropertyDescriptor => ({
-    value(handler: () => void): Promise<unknown> {
-      chaining = true;
-      const next = method.call(promise, handler);
-      chaining = false;
-      return onAwait(next, awaited);
-    },
-  });
-  const get = (): PromiseConstructor => {
-    if (!chaining) awaited();
-    return Promise;
-  };
-  return Object.defineProperties(promise, {
-    constructor: { get },
-    catch: chain(promise.catch),
-    finally: chain(promise.finally),
-  });
+export function onAwait<T>(promise: Promise<T>, callback: () => void): Promise<T> {
+  (promise as unknown as Watched)[awaited] = callback;
+  return Object.setPrototypeOf(promise, prototype);
 }

@@ -238,17 +238,21 @@ test("a listener that sends to the sender after other work holds up nobody, even
     }
   })();
   const finished = collect(clients.length);
-  for (const client of clients) client.on("message", ignore);
-  for (const client of clients) client.send(server.address, "question").catch(ignore);
-  await queued(server, clients.length);
   let begun = 0;
-  server.on("message", async (m) => {
+  const listener = async (m) => {
     begun++;
     await tick();
     const { outcome } = await new Promise((done) => job.add({ to: m.from, done }));
     finished.add({ outcome, begun });
-  });
+  };
+  for (const client of clients) client.on("message", ignore);
   // The first send shows that the listener awaits it.
+  const stop = server.on("message", listener);
+  await clients[0].send(server.address, "question");
+  stop();
+  for (const client of clients.slice(1)) client.send(server.address, "question").catch(ignore);
+  await queued(server, 2);
+  server.on("message", listener);
   assert.deepEqual((await finished)[1], { outcome: "delivered", begun: 3 });
 });
 
