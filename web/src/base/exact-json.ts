@@ -33,6 +33,14 @@ export function writeJson(value: unknown): string {
   return replaceUnsafeIntegers(JSON.stringify(value), (digits) => `${digits}.0`);
 }
 
+/** The JSON of a result of `parseJson`, which may hold BigInts. */
+export function rewriteJson(value: unknown): string {
+  if (typeof value === "bigint") return String(value);
+  if (typeof value !== "object" || !value) return writeJson(value ?? null);
+  if (Array.isArray(value)) return `[${value.map(rewriteJson)}]`;
+  return `{${Object.entries(value).map(([key, field]) => `${JSON.stringify(key)}:${rewriteJson(field)}`)}}`;
+}
+
 function replaceUnsafeIntegers(json: string, replace: (digits: string) => string): string {
   if (!mayHaveUnsafeInteger(json)) return json;
   let inString = false;

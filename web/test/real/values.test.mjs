@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runInNewContext } from "node:vm";
+import WebSocket from "ws";
 import { collect, sharedNode } from "./clients.mjs";
 
 const node = sharedNode();
@@ -130,4 +131,19 @@ test("a Blob that is never read expires and frees the messages behind it", async
   for (const send of [(...rest) => me.send(me.address, ...rest), me.queue("stuck").send]) {
     await Promise.all([assert.rejects(send(stuck, { deadline: 50 }), { code: "expired", maybe: false }), send("next")]);
   }
+});
+
+test("a member's state keeps the digits of a large integer", async (t) => {
+  const id = "1234567890123456789";
+  // It takes the quotes away, as a Go member with an int64 has none.
+  class Unquoting extends WebSocket {
+    send(data) {
+      if (typeof data === "string") return super.send(data);
+      super.send(Buffer.from(Buffer.from(data).toString("latin1").replace(`"${id}"`, ` ${id} `), "latin1"));
+    }
+  }
+  const backend = await node.join(t, { WebSocket: Unquoting, encryption: "off" });
+  await backend.join("large-state", { state: { id, size: 1e20 } });
+  const room = await (await node.join(t)).join("large-state");
+  assert.deepEqual(room.others[0].state, { id: BigInt(id), size: 1e20 });
 });

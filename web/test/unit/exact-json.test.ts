@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseJson, writeJson } from "../../src/base/exact-json.ts";
+import { parseJson, rewriteJson, writeJson } from "../../src/base/exact-json.ts";
 
 test("an integer that a number would round is read as a BigInt", () => {
   const cases: [string, unknown][] = [
@@ -34,4 +34,9 @@ test("a written number is read as a number", () => {
   const value = { list: [1e20, -(2 ** 60), 2 ** 53, 1e21, 0.1 + 0.2], " 10000000000000000": " 10000000000000000" };
   assert.deepEqual(parseJson(writeJson(value)), value);
   assert.equal(writeJson([2 ** 53 - 1, 1e20]), "[9007199254740991,100000000000000000000.0]");
+});
+
+test("what was parsed is written again without loss", () => {
+  const value = { id: -(2n ** 70n), list: [1e20, null, 'a "text"', { 2: 2n ** 53n }], empty: {} };
+  assert.deepEqual(parseJson(rewriteJson(value)), value);
 });

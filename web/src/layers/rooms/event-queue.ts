@@ -1,7 +1,7 @@
 import { type Deferred, deferred, inMicrotask } from "../../base/async.ts";
 import { type Bytes, fromUtf8, utf8 } from "../../base/bytes.ts";
 import { decode as decodeCbor } from "../../base/cbor.ts";
-import { parseJson } from "../../base/exact-json.ts";
+import { parseJson, rewriteJson } from "../../base/exact-json.ts";
 import { inCurrentZone } from "../../base/frameworks.ts";
 import { HoldUpMonitor, holdUpWarning } from "../../base/hold-up.ts";
 import type { Path } from "../../base/lines.ts";
@@ -141,7 +141,7 @@ export class EventQueue {
 
   /** Queues an event. It replaces a queued one with the same `slot`. */
   push<N extends Exclude<Name, "message">>(name: N, event: RoomEvents[N], slot?: string): void {
-    const state = JSON.stringify((event as Partial<Member> | undefined)?.state) ?? "";
+    const state = rewriteJson((event as Partial<Member> | undefined)?.state);
     this.#add({ name, event, slot, number: ++this.#pushed, size: itemOverhead + utf8(state).length });
   }
 

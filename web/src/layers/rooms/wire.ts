@@ -1,5 +1,6 @@
 // The messages between room members and the node (docs/internals/room-protocol.md).
 import { type Bytes, concat, fromUtf8, utf8 } from "../../base/bytes.ts";
+import { parseJson } from "../../base/exact-json.ts";
 import { readVarint, varint } from "../../base/frame.ts";
 import type { LeaveReason } from "./types.ts";
 
@@ -249,7 +250,7 @@ export class Reader {
     const records: FeedRecord[] = [];
     while (this.more) {
       const sender = this.number();
-      records.push(sender ? { type: "batch", sender, batch: this.batch() } : JSON.parse(this.text()));
+      records.push(sender ? { type: "batch", sender, batch: this.batch() } : (parseJson(this.text()) as FeedRecord));
     }
     return records;
   }
