@@ -27,11 +27,8 @@ const staleKey = (id: string): string => `${statePrefix}${id} stale`;
 /** Saves the state. If it exceeds the quota, saves only the mark, so that the next page can say so. */
 export function writeBackup(id: string, { life, wall, turn }: Mark, state: Bytes): void {
   const header = `${JSON.stringify({ version, life, wall, turn, size: state.length })}\n`;
-  let body = "";
-  for (let at = 0; at < state.length && state.length <= quota; at += maxArguments) {
-    body += String.fromCharCode(...state.subarray(at, at + maxArguments));
-  }
-  for (const value of [header + body, header]) {
+  const values = state.length > quota ? [header] : [header + toText(state), header];
+  for (const value of values) {
     try {
       localStorage.setItem(storageKey(id), value);
       return;
@@ -39,6 +36,14 @@ export function writeBackup(id: string, { life, wall, turn }: Mark, state: Bytes
       // Over the quota, or storage is denied.
     }
   }
+}
+
+function toText(bytes: Bytes): string {
+  let text = "";
+  for (let at = 0; at < bytes.length; at += maxArguments) {
+    text += String.fromCharCode(...bytes.subarray(at, at + maxArguments));
+  }
+  return text;
 }
 
 export function readBackup(id: string): Backup | undefined {
