@@ -32,7 +32,6 @@ type call struct {
 
 	// The probe behind a send shows when the receiver has the message; see stalls.awaitArrival.
 	followed, followEnded, arrived bool
-	overtaken                      bool // the send still waited for room in the receiver's window
 	pausedSender                   bool // the mailbox passes over the receiver's messages until the probe ends
 }
 

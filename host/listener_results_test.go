@@ -118,20 +118,20 @@ func TestListenerCallsTakeTurnsAroundTheirSends(t *testing.T) {
 		n := serveInBubble(t, "")
 		server := n.Connect(host.Options{})
 		var turn sync.Mutex
-		work := func() {
+		work := func(d time.Duration) {
 			alone := turn.TryLock()
 			if !alone {
 				t.Error("two calls execute at once")
 				return
 			}
-			time.Sleep(30 * time.Millisecond)
+			time.Sleep(d)
 			turn.Unlock()
 		}
 		next := map[string]int{}
 		server.Listen(func(m *host.Message) {
-			work()
+			work(10 * time.Millisecond)
 			host.Check(t, server.Send(context.Background(), m.From, "answer"))
-			work()
+			work(2 * time.Second) // so the last of the waiting calls gets its turn only after 10 s
 			var number int
 			host.Check(t, m.Decode(&number))
 			if number != next[m.From] {
@@ -148,7 +148,7 @@ func TestListenerCallsTakeTurnsAroundTheirSends(t *testing.T) {
 		var sent []*host.Sent
 		for number := range 5 {
 			for _, client := range clients {
-				sent = append(sent, client.Post(host.Draft{To: server.Address(), Value: number}))
+				sent = append(sent, client.Post(host.Draft{To: server.Address(), Value: number, Deadline: time.Hour}))
 			}
 		}
 		for _, s := range sent {

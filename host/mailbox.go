@@ -3,6 +3,7 @@ package host
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
 )
@@ -26,6 +27,7 @@ type mailbox struct {
 	paused     map[string][]*Message // by paused sender, the messages that were passed over
 	passedOver int                   // messages in paused
 	unparking  []chan struct{}       // the parked workers that wait for a turn
+	lastTurn   time.Time             // when a parked worker last went on
 	neverParks bool                  // see maxUnparkWait
 
 	// With concurrency, only one message per key is in queue or being handled. The others wait in behind, which has an

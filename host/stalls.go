@@ -73,7 +73,9 @@ func (s *stalls) check(l *loop, c *call, backlog bool) bool {
 		if parked && !holdsSender && !c.worker.mailbox.waitsFor(c.handling) {
 			return false
 		}
-		if stalled := s.receivers[c.posted.event.To]; !c.arrived && (stalled == nil || !stalled.inCycle) {
+		stalled := s.receivers[c.posted.event.To]
+		inCycle := stalled != nil && stalled.inCycle && !s.offline[c.handling.peer]
+		if !c.arrived && !inCycle {
 			s.awaitArrival(l, c, parked)
 			return !c.blocked()
 		}
@@ -89,23 +91,28 @@ func (s *stalls) check(l *loop, c *call, backlog bool) bool {
 // parked, it fails c so that other senders can go on.
 func (s *stalls) awaitArrival(l *loop, c *call, parked bool) {
 	to, mb := c.handling.From, c.worker.mailbox
-	hasLeft := func() bool { return c.posted.maybeSent || c.posted.path == Local }
-	if !c.followed || c.overtaken && hasLeft() {
-		c.followed, c.followEnded, c.overtaken = true, false, false
+	checkAgain := func() { l.runtime.inbox.put(answerHoldsUp{c}) }
+	overdue := s.offline[c.handling.peer] || time.Since(c.since) >= arrivalWait
+	fails := !parked && overdue && mb.keepsOthersWaiting(to)
+	// A probe would overtake a send that waits for room in the receiver's window.
+	if !fails && !c.posted.maybeSent && c.handling.local == 0 {
+		c.posted.left = func(bool) { checkAgain() }
+		return
+	}
+	if !c.followed {
+		c.followed = true
 		probe := Draft{Deadline: time.Duration(c.posted.event.Deadline) * time.Millisecond}
 		probe.Internal.Done = func(err error) {
 			c.followEnded = true
-			c.arrived = err == nil && hasLeft()
-			c.overtaken = err == nil && !c.arrived
+			c.arrived = err == nil
 			if c.pausedSender {
 				mb.resume(to)
 			}
-			l.runtime.inbox.put(answerHoldsUp{c})
+			checkAgain()
 		}
 		l.runtime.follow(c.posted, probe)
 	}
-	overdue := s.offline[c.handling.peer] || time.Since(c.since) >= arrivalWait
-	if parked || !overdue || !mb.keepsOthersWaiting(to) {
+	if !fails {
 		return
 	}
 	if !c.followEnded { // the receiver's next message would hold up the others again

@@ -71,6 +71,7 @@ export class Inbox {
   #newListener = false;
   #draining = false;
   #parks = true;
+  #stopWatching: (() => void) | undefined;
   #holdUp: HoldUpMonitor | undefined;
   #openRequests: OpenRequests | undefined;
   // The messages that `stop` keeps from the listeners.
@@ -106,23 +107,26 @@ export class Inbox {
     this.drain();
   }
 
-  /**
-   * Calls `resume` once the run may count towards `concurrency` again. If that takes long, the run that has its turn
-   * may be waiting for this one, as for a lock. So this one goes on, and no run is parked again.
-   */
+  /** Calls `resume` once the run may count towards `concurrency` again. */
   unpark(run: Run, resume: () => void): void {
-    let cancel: (() => void) | undefined;
     const goOn = (): void => {
-      cancel?.();
-      this.#unparking.delete(goOn);
+      if (this.#unparking.delete(goOn)) this.#watchUnparking();
       this.#parked.delete(run);
       resume();
     };
     if (this.#hasRoom || this.closed || !this.#parked.has(run)) return goOn();
-    this.#unparking.add(goOn);
-    cancel = after(maxUnparkWait, () => {
+    if (this.#unparking.add(goOn).size === 1) this.#watchUnparking();
+  }
+
+  // If no turn comes free for long, the run that has it may be waiting for a parked one, as for a lock. So the first
+  // of those goes on, and no run is parked again.
+  #watchUnparking(): void {
+    const [first] = this.#unparking;
+    this.#stopWatching?.();
+    if (!first) return;
+    this.#stopWatching = after(maxUnparkWait, () => {
       this.#parks = false;
-      goOn();
+      first();
     });
   }
 

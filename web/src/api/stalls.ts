@@ -208,7 +208,7 @@ export class StallMonitor {
       const inbox = run.inbox as Inbox;
       const parked = this.#park(run, posted);
       if (parked && !inbox.queue.waitsFor(run.delivery) && !this.#blocksSender(run, posted, waited, gone)) return;
-      if (!posted.call.arrived && !this.#detached.isInCycle(posted.to)) {
+      if (!posted.call.arrived && (gone || !this.#detached.isInCycle(posted.to))) {
         const overdue = waited >= arrivalWait || (gone && surelyWaitsFor(run, posted));
         this.#awaitArrival(run, posted, waited, overdue && !parked);
         return;
@@ -239,20 +239,23 @@ export class StallMonitor {
   #awaitArrival(run: Run, posted: Pending, waited: number, overdue: boolean): void {
     const { call, to } = posted;
     const inbox = run.inbox as Inbox;
-    const hasLeft = (): boolean => posted.path !== undefined;
-    if (call.overtaken && hasLeft()) {
-      call.overtaken = false;
-      call.probe = undefined;
+    const checkAgain = (): void => {
+      if (!run.done) this.#unblock(run, posted, Math.max(waited, doubtfulWait));
+    };
+    const fails = overdue && inbox.queue.hasOthersThan(to);
+    // A probe would overtake a send that waits for room in the receiver's window.
+    if (!fails && posted.path === undefined && run.delivery.message.path !== "local") {
+      call.left ??= () => void resolved.then(checkAgain);
+      return;
     }
     call.probe ??= this.#detector.follow(posted, null, call.deadline).then(
       () => {
-        call.arrived = hasLeft();
-        call.overtaken = !call.arrived;
-        if (!run.done) this.#unblock(run, posted, Math.max(waited, doubtfulWait));
+        call.arrived = true;
+        checkAgain();
       },
       () => undefined, // the send fails too
     );
-    if (!overdue || !inbox.queue.hasOthersThan(to)) return;
+    if (!fails) return;
     const text = `send to ${to}: it has not arrived, and other senders wait; use reply`;
     this.#outbox.cancel(posted, new HyrouteError("deadlock", text, { maybe: true }));
     // The receiver's next message would hold up the others again.

@@ -23,7 +23,7 @@ export interface Call extends Head {
   readonly lazy: boolean | undefined;
   readonly sliding: Reply["sliding"];
   readonly automatic: Reply["automatic"];
-  readonly left: Reply["left"];
+  left: Reply["left"];
   /** The run that certainly made the call. */
   readonly run: Run | undefined;
   /** The number of the latest run at the time of the call. */
@@ -40,9 +40,7 @@ export interface Call extends Head {
   /** It goes to the sender of a message that is being handled, and nothing awaits its promise so far. */
   unawaited?: boolean;
   /** Of a send that holds up a listener: the probe behind it, which settles when the receiver has both. */
-  probe?: Promise<unknown> | undefined;
-  /** A probe has overtaken the send, which waits for room in the receiver's window. */
-  overtaken?: boolean;
+  probe?: Promise<unknown>;
   /** The receiver has the send. */
   arrived?: boolean;
   /** The caller's promise was resolved early. */

@@ -115,3 +115,25 @@ test("an iterator takes one at a time, and ends when the inbox is closed", async
   push(4);
   assert.deepEqual(taken, [1, 2, 3, "no-listener"]);
 });
+
+test("parked runs go on one at a time, however long they wait while the turn changes hands", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout", "Date"] });
+  const { box } = inbox();
+  const ends: (() => void)[] = [];
+  box.listen(() => new Promise<void>((end) => ends.push(end)));
+  for (const n of [0, 1, 2, 3]) {
+    box.push({ message: Object.assign(message(n), { from: `hyperty://a.example/${n}` }), delivery: n + 1 });
+    box.park(box.runs[n]!);
+  }
+  const resumed: number[] = [];
+  for (const [n, run] of box.runs.entries()) box.unpark(run, () => resumed.push(n));
+  for (const n of [0, 1]) {
+    t.mock.timers.tick(4000);
+    assert.equal(resumed.length, n + 1);
+    ends[n]!();
+    await turn();
+  }
+  // The third never ends, as if it needed a lock that the fourth holds.
+  t.mock.timers.tick(5000);
+  assert.deepEqual(resumed, [0, 1, 2, 3]);
+});
