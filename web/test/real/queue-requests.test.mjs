@@ -131,7 +131,10 @@ test("a restart of the node fails the waiting requests, and no later ones", asyn
   await worker.queue("restart").consume((message) => (message.value === "lost" ? begun.add() : echo(message)));
   const lost = assert.rejects(me.queue("restart").request("lost"), { code: "session-reset", maybe: true });
   await begun;
-  await running.stop();
+  // A request that leaves on the dying connection counts as waiting.
+  const disconnected = collect();
+  me.on("status", ({ status }) => status === "disconnected" && disconnected.add());
+  await Promise.all([running.stop(), disconnected]);
   const restarted = startNode(port);
   const meanwhile = me.queue("restart").request("meanwhile");
   running = await restarted;
