@@ -223,12 +223,13 @@ test-rest: needs-clients needs-filesystems needs-monitoring needs-turn test-tool
 
 parts-with-limits:
 	@status=0; \
-	$(MAKE) -k -j2 timed-e2e idle-integration-binaries || status=1; \
-	$(MAKE) -k -j2 MODE=durable $(addprefix timed-,edge package endurance interop compat scenarios monitoring) || status=1; \
+	$(MAKE) timed-e2e || status=1; \
+	$(MAKE) -k -j2 MODE=durable $(addprefix timed-,endurance package interop compat) || status=1; \
+	$(MAKE) -k -j2 MODE=durable $(addprefix timed-,edge scenarios monitoring) || status=1; \
 	$(MAKE) -k -j1 $(addprefix timed-,guides integration-concurrent integration-web) && exit $$status
 
 parts-without-limits:
-	@$(MAKE) -k -j1 $(addprefix idle-,integration-virtual integration-sequential test-32bit)
+	@$(MAKE) -k -j1 $(addprefix idle-,integration-binaries integration-virtual integration-sequential test-32bit)
 
 bin/logs/unit-%.json: bin/gotest $(go_sources) $(wildcard *.go) $(call sources,e2e scenarios wasm,-name '*.go')
 	@$(MAKE) unit-$* TIER=unit
