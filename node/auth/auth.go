@@ -53,6 +53,7 @@ type Authenticator struct {
 	logins      map[*Login]struct{}
 	runtimes    map[address.Address]*Login
 	accounts    map[accountKey]*account
+	devices     deviceTable
 }
 
 // New returns an Authenticator. With nil rules it admits everyone, within the default limits.
@@ -67,6 +68,7 @@ func New(rules *Rules, o Options) *Authenticator {
 		options: o, observer: cmp.Or[Observer](o.Observer, noObserver{}),
 		hashing: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)), changes: make(chan struct{}, 1),
 		logins: map[*Login]struct{}{}, runtimes: map[address.Address]*Login{}, accounts: map[accountKey]*account{},
+		devices: deviceTable{},
 	}
 	a.pending = pendingTable{auth: a, sources: map[string]*pendingSource{}, remotes: map[string][]*PendingSocket{}}
 	a.presence.auth = a
@@ -90,6 +92,10 @@ type Credentials struct {
 	Remote   string // host:port
 	Name     string // not used with a token, which names the user itself
 	Password string // a passcode or a token
+	// Device is set if the client ends its user's connection with the same Device. It then takes over its place.
+	Device string
+	// Full, if not nil, refuses the client unless it takes over a place.
+	Full *LimitError
 }
 
 // Login admits a client of queues and topics. The error is ErrDenied, ErrDraining, ErrUnavailable or a *LimitError.
@@ -109,7 +115,7 @@ func (a *Authenticator) checkCredentials(c Credentials) (*Login, error) {
 			return nil, err
 		}
 	}
-	return a.login(&Login{auth: a, protocol: c.Protocol, remote: c.Remote}, client, p)
+	return a.login(&Login{auth: a, protocol: c.Protocol, remote: c.Remote, device: c.Device, full: c.Full}, client, p)
 }
 
 func (a *Authenticator) checkPasscode(client Client, c Credentials) (proof, error) {
@@ -233,19 +239,27 @@ func (a *Authenticator) admit(l *Login, g *grant) error {
 func (a *Authenticator) connect(l *Login) error {
 	all := a.connections
 	own := l.account.connections
-	if old := a.runtimes[l.runtime]; old != nil && old.connected && old.account == l.account {
-		// the new login replaces a socket that may be dead
+	if a.replaces(l) {
 		all--
 		own--
+	} else if l.full != nil {
+		return l.limited(l.full)
 	}
-	switch limits := &a.rules.Load().limits; {
-	case all >= limits.Connections:
-		return l.limited(&LimitError{"limits.connections", limits.Connections})
-	case limits.PerUser.Connections > 0 && own >= limits.PerUser.Connections:
-		return l.limited(&LimitError{"limits.perUser.connections", limits.PerUser.Connections})
+	limit := a.rules.Load().limits.Connections
+	switch _, user := l.quotas(); {
+	case all >= limit:
+		return l.limited(&LimitError{"limits.connections", limit})
+	case user.Connections > 0 && own >= user.Connections:
+		return l.reached(perUser, connections, user.Connections)
 	}
 	l.setConnected(true)
 	return nil
+}
+
+// replaces reports whether a new login ends a connection of the same client, which may be dead. mu is held.
+func (a *Authenticator) replaces(l *Login) bool {
+	old := a.runtimes[l.runtime]
+	return old != nil && old.connected && old.account == l.account || a.devices[l.deviceKey()] > 0
 }
 
 // account finds or creates an account. mu is held.
@@ -262,7 +276,7 @@ func (a *Authenticator) prune(acct *account) {
 	if acct.logins > 0 || acct.subscriptions > 0 || acct.pruning {
 		return
 	}
-	debt := acct.debt(&a.rules.Load().limits.PerUser)
+	debt := acct.untilEmpty()
 	if debt == 0 {
 		delete(a.accounts, acct.key)
 		return

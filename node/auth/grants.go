@@ -16,6 +16,7 @@ type claimGrant struct {
 	when   destinations.Condition
 	rights []rightTemplate
 	names  []template
+	limits destinations.UserLimits
 }
 
 type rightTemplate struct {
@@ -29,9 +30,9 @@ func newClaimGrants(c destinations.Auth, syntax address.Syntax) (all []claimGran
 	}
 	for i, entry := range c.Grants {
 		path := fmt.Sprintf("auth.grants[%d]", i)
-		g := claimGrant{syntax: syntax, when: entry.When}
-		if len(entry.Rights)+len(entry.Names) == 0 {
-			return nil, fmt.Errorf("%s: a grant needs rights or names", path)
+		g := claimGrant{syntax: syntax, when: entry.When, limits: entry.Limits}
+		if len(entry.Rights)+len(entry.Names) == 0 && entry.Limits == (destinations.UserLimits{}) {
+			return nil, fmt.Errorf("%s: a grant needs rights, names or limits", path)
 		}
 		if err := checkFixedCondition(path+".when", entry.When); err != nil {
 			return nil, err
@@ -132,6 +133,7 @@ func (g *claimGrant) addTo(to *grant, a attributes) error {
 	rights, rightsErr := g.rightsOf(a)
 	names, namesErr := g.namesOf(a)
 	to.user.Rights = append(to.user.Rights, rights...)
+	to.user.Limits = to.user.Limits.Max(g.limits)
 	to.names = append(to.names, names...)
 	return cmp.Or(rightsErr, namesErr)
 }

@@ -141,7 +141,7 @@ func TestGrantsAreBounded(t *testing.T) {
 func TestFaultyClaimSettings(t *testing.T) {
 	for yaml, want := range map[string]string{
 		"  claims: {user: off}":                          "cannot be switched off",
-		"grants: [{when: {role: admin}}]":                "auth.grants[0]: a grant needs rights or names",
+		"grants: [{when: {role: admin}}]":                "auth.grants[0]: a grant needs rights, names or limits",
 		"grants: [{when: {role: []}, names: [a]}]":       `"role" needs a value`,
 		"grants: [{when: , names: [a]}]":                 "the value is missing",
 		"grants: [{when: {role: '{x}'}, names: [a]}]":    "is a placeholder",

@@ -19,8 +19,10 @@ type Login struct {
 	remote   string
 	runtime  address.Address // zero unless the protocol is the native one
 	internal bool
-	caller   bool // see LoginCaller
-	delegate bool // see Delegate
+	caller   bool        // see LoginCaller
+	delegate bool        // see Delegate
+	device   string      // see Credentials.Device
+	full     *LimitError // see Credentials.Full
 	began    time.Time
 	serial   uint64
 	account  *account
@@ -65,51 +67,22 @@ func (l *Login) OnChange(f func()) {
 	l.onChange = f
 }
 
-// RateLimited reports whether any rate limit applies to the client.
-func (l *Login) RateLimited() bool {
-	limits := &l.auth.rules.Load().limits
-	return !l.internal && !l.delegate && (limitsRate(&limits.PerConnection) || limitsRate(&limits.PerUser))
-}
-
-// Allow counts one message against the rate limits. The error is a *LimitError.
-func (l *Login) Allow(bytes int) error { return l.AllowN(1, bytes) }
-
-// AllowN is Allow for any number of messages.
-func (l *Login) AllowN(messages, bytes int) error {
-	if !l.RateLimited() {
-		return nil
-	}
-	limits := &l.auth.rules.Load().limits
-	l.account.mu.Lock()
-	defer l.account.mu.Unlock()
-	now := time.Now()
-	if err := l.meter.check(now, &limits.PerConnection, "limits.perConnection"); err != nil {
-		return l.limited(err)
-	}
-	if err := l.account.meter.check(now, &limits.PerUser, "limits.perUser"); err != nil {
-		return l.limited(err)
-	}
-	l.meter.add(messages, bytes)
-	l.account.meter.add(messages, bytes)
-	return nil
-}
-
 // Subscribe counts a new subscription against the limits. held is how many the client already has. Call release when
 // the subscription ends, which may be after Close; further calls do nothing. The error is a *LimitError.
 func (l *Login) Subscribe(held int) (release func(), err error) {
 	a := l.auth
-	limits := &a.rules.Load().limits
 	if l.internal {
 		return func() {}, nil
 	}
-	if limit := limits.PerConnection.Subscriptions; held >= limit {
-		return nil, l.limited(&LimitError{"limits.perConnection.subscriptions", limit})
+	connection, user := l.quotas()
+	if held >= connection.Subscriptions {
+		return nil, l.reached(perConnection, subscriptions, connection.Subscriptions)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	account := a.account(l.account.key)
-	if limit := limits.PerUser.Subscriptions; limit > 0 && account.subscriptions >= limit {
-		return nil, l.limited(&LimitError{"limits.perUser.subscriptions", limit})
+	if user.Subscriptions > 0 && account.subscriptions >= user.Subscriptions {
+		return nil, l.reached(perUser, subscriptions, user.Subscriptions)
 	}
 	account.subscriptions++
 	return sync.OnceFunc(func() {
@@ -243,6 +216,9 @@ func (l *Login) setConnected(connected bool) {
 	}
 	l.auth.connections += by
 	l.account.connections += by
+	if l.device != "" {
+		l.auth.devices.count(l.deviceKey(), by)
+	}
 	l.auth.observer.Connections(l.protocol, by)
 }
 

@@ -232,8 +232,11 @@ func (r *Rules) applyClaims(g *grant, t *verifiedToken) error {
 	if err := g.user.NormalizeRights(r.syntax); err != nil {
 		return invalidToken("rights: " + err.Error())
 	}
-	if configured := r.users[t.User]; configured != nil && t.Rights == nil {
-		g.user.Rights = slices.Clone(configured.Rights)
+	if configured := r.users[t.User]; configured != nil {
+		g.user.Limits = configured.Limits
+		if t.Rights == nil {
+			g.user.Rights = slices.Clone(configured.Rights)
+		}
 	}
 	a := attributes{t.User, t.claims}
 	for i := range r.grants {

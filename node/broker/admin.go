@@ -216,7 +216,7 @@ func (mv *move) perform() (done bool, err error) {
 		return false, ErrNoAddress
 	}
 	if limit := to.capacity.exceeded(limits, allowance{}, m); limit != withinLimits {
-		return false, newFullError(limit, to.capacity.maxima(&limits.settings))
+		return false, newLimitError(limit, to.capacity.maxima(&limits.settings))
 	}
 	p := placement{queue: to, message: m, matched: matched, limits: limits}
 	rewrite := journal.Request{Disk: p.request().Disk}

@@ -204,9 +204,9 @@ type FullPolicy uint8
 
 // The values of FullPolicy.
 const (
-	// RefuseUnlessLimited refuses the publisher if a durable subscription or named queue has reached a default limit or
-	// the memory budget. At an explicitly configured limit, and in any other subscription, the message is dropped.
-	RefuseUnlessLimited FullPolicy = iota
+	// RefuseIfLasting refuses the publisher if a durable subscription or named queue has reached a limit or the memory
+	// budget. Any other subscription drops the message.
+	RefuseIfLasting FullPolicy = iota
 	// DropWhenFull drops the message for the full subscription, and does not tell the publisher.
 	DropWhenFull
 	// RefuseWhenFull refuses the publisher, and gives the message to no subscription.

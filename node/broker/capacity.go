@@ -1,11 +1,8 @@
 package broker
 
 import (
-	"errors"
-	"fmt"
 	"math"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/hyroute/hyroute/node/drops"
@@ -26,10 +23,12 @@ const (
 
 // capacity enforces a queue's limits, and tells refused senders when there is free space.
 type capacity struct {
-	q     *queue
-	own   limitCounter // counts all messages, except those that count against a binding's limits
-	total int          // the size of all messages in memory, and of the pages
-	full  *fullError   // set from a refusal until the refused senders are woken
+	q   *queue
+	own limitCounter // counts all messages, except those that count against a binding's limits
+	// replay counts the retained messages for new subscribers, to which the limits do not apply. nil until the first.
+	replay *limitCounter
+	total  int      // the size of all messages in memory, and of the pages
+	full   *vacancy // set from a refusal until the refused senders are woken
 
 	bytes       int // the size of all messages, in memory or not
 	traffic     traffic
@@ -50,6 +49,26 @@ func (cp *capacity) count(m *Message, size int) {
 	cp.total += size
 	cp.bytes += size
 	cp.deadLetters = cp.deadLetters || m.failure != nil
+}
+
+// replayCounter returns the counter for one more retained message. Replays share their bodies with the topics, and
+// wait for the subscriber's credit. It returns nil once they are as many as the broker has, after repeated subscribes.
+func (cp *capacity) replayCounter(retained int) *limitCounter {
+	if cp.replay == nil {
+		cp.replay = &limitCounter{settings: Settings{Messages: math.MaxInt / 2, Bytes: math.MaxInt / 2}}
+	}
+	if cp.replay.messages >= retained {
+		return nil
+	}
+	return cp.replay
+}
+
+// limitedMemory is memory without the replayed messages.
+func (cp *capacity) limitedMemory() int {
+	if cp.replay == nil {
+		return cp.total
+	}
+	return max(0, cp.total-cp.replay.size)
 }
 
 // recent returns the traffic of the current period.
@@ -76,13 +95,35 @@ func (cp *capacity) check(limits *limitCounter, extra allowance, messages ...*Me
 
 // refuse returns the error for messages that exceed a limit.
 func (cp *capacity) refuse(limit limitName, limits *limitCounter, messages []*Message) error {
-	if cp.full == nil {
-		cp.full = newFullError(limit, cp.maxima(&limits.settings))
-		cp.full.room = make(chan struct{})
-	}
+	v := cp.vacancy()
 	for _, m := range messages {
-		cp.full.messages++
-		cp.full.bytes += m.size()
+		v.messages++
+		v.bytes += m.size()
+	}
+	v.limits = limits
+	return &fullError{newLimitError(limit, cp.maxima(&limits.settings)), v}
+}
+
+// whileDraining lets a sender wait for the memory, disk space or quota that err says is lacking, if the queue's
+// consumers are freeing some. Otherwise it returns err.
+func (cp *capacity) whileDraining(err error) error {
+	if err == nil || cp.bytes == 0 || len(cp.q.consumers.active()) == 0 {
+		return err
+	}
+	v := cp.vacancy()
+	v.atMost = min(v.atMost, cp.bytes-cp.bytes/8)
+	return &fullError{err, v}
+}
+
+// vacancy returns what the queue's refused senders wait for.
+func (cp *capacity) vacancy() *vacancy {
+	if cp.full == nil {
+		cp.full = &vacancy{room: make(chan struct{}), limits: &cp.own, atMost: math.MaxInt}
+	}
+	if len(cp.q.consumers.active()) > 0 {
+		cp.full.unreadSince.Store(nil)
+	} else {
+		cp.full.unreadSince.CompareAndSwap(nil, new(time.Now()))
 	}
 	return cp.full
 }
@@ -136,81 +177,6 @@ func (cp *capacity) measure(limits *limitCounter, extra allowance, messages []*M
 	return withinLimits
 }
 
-// A fullError is an ErrFull whose room channel is closed when the queue has space again.
-type fullError struct {
-	limit           limitName
-	value           int
-	room            chan struct{}
-	messages, bytes int           // the total refused with this error; guarded by the queue's lock
-	left            atomic.Uint64 // how many messages have left the queue since the first refusal
-}
-
-func newFullError(limit limitName, maxima allowance) *fullError {
-	if limit == maxBytes {
-		return &fullError{limit: limit, value: maxima.bytes}
-	}
-	return &fullError{limit: limit, value: maxima.messages}
-}
-
-func (f *fullError) Error() string { return fmt.Sprintf("%v (%s is %d)", ErrFull, f.limit, f.value) }
-func (f *fullError) Unwrap() error { return ErrFull }
-
-// Room returns a channel that is closed when a send that failed with err is worth retrying. It returns nil if err did
-// not come from a queue's limits, or if the broker cannot tell when there will be room.
-func Room(err error) <-chan struct{} {
-	if full := asFull(err); full != nil {
-		return full.room
-	}
-	return nil
-}
-
-func asFull(err error) *fullError {
-	var full *fullError
-	errors.As(err, &full)
-	return full
-}
-
-// Patiently calls send, and retries while it fails because a queue is full. It gives up when the queue has made no
-// progress for the timeout, or when connected reports that the client has gone.
-//
-// Patiently is for protocols that cannot refuse a single message. The caller stops reading from the client meanwhile,
-// which applies backpressure.
-func Patiently(timeout time.Duration, connected func() bool, send func() error) error {
-	err := send()
-	if Room(err) == nil {
-		return err
-	}
-	deadline := time.NewTimer(timeout)
-	defer deadline.Stop()
-	poll := time.NewTicker(timeout / 10)
-	defer poll.Stop()
-	left := uint64(0)
-	for {
-		select {
-		case <-Room(err):
-			if err = send(); Room(err) == nil {
-				return err
-			}
-			left = 0
-			deadline.Reset(timeout) // another sender took the room
-		case <-deadline.C:
-			return send() // a send to a full queue also drops expired messages
-		case <-poll.C:
-			if !connected() {
-				return err
-			}
-			once := send()
-			if Room(once) == nil { // there may be room for one message, but not for all senders
-				return once
-			}
-			if now := asFull(err).left.Load(); now > left {
-				left = now
-				deadline.Reset(timeout) // the queue is draining
-			}
-		}
-	}
-}
-
 func (cp *capacity) overfull() bool {
 	maxima := cp.maxima(&cp.own.settings)
 	return cp.own.messages > maxima.messages || cp.own.size > maxima.bytes
@@ -225,10 +191,11 @@ func (cp *capacity) freed(size int) {
 	if cp.full == nil {
 		return
 	}
-	cp.full.left.Add(1)
-	maxima := cp.maxima(cp.settings())
-	if maxima.messages-cp.own.messages >= min(cp.full.messages, maxima.messages/8) &&
-		maxima.bytes-cp.own.size >= min(cp.full.bytes, maxima.bytes/8) {
+	v := cp.full
+	v.left.Add(1)
+	maxima := cp.maxima(&v.limits.settings)
+	if maxima.messages-v.limits.messages >= min(v.messages, maxima.messages/8) &&
+		maxima.bytes-v.limits.size >= min(v.bytes, maxima.bytes/8) && cp.bytes <= v.atMost {
 		cp.wake()
 	}
 }
@@ -259,7 +226,7 @@ func (cp *capacity) policy(topic *Settings) FullPolicy {
 		topic = cp.settings()
 	}
 	lasting := cp.q.id != (ID{}) && !cp.q.transient || cp.q.destination.Queue != ""
-	if topic.WhenFull == RefuseUnlessLimited && !lasting || cp.q.absence.active.Load() {
+	if topic.WhenFull == RefuseIfLasting && !lasting || cp.q.absence.active.Load() {
 		return DropWhenFull
 	}
 	return topic.WhenFull

@@ -185,13 +185,13 @@ func (t *transaction) commitQueues() error {
 	admission := &t.tables.admission
 	for quotaKey, n := range t.growth {
 		if _, err := admission.Admit(journal.Request{QuotaKey: quotaKey, Quota: n}); err != nil {
-			return err
+			return t.whileDraining(err)
 		}
 	}
 	t.cost = max(t.cost, 0)
 	total := journal.Request{Kind: budget.Messages, Memory: t.cost, Held: t.holding, Disk: t.disk}
 	if _, err := admission.Admit(total); err != nil {
-		return err
+		return t.whileDraining(err)
 	}
 	for q, part := range t.parts {
 		if len(part.Settlements) > 0 {
@@ -210,6 +210,17 @@ func (t *transaction) commitQueues() error {
 		q.dispatcher.update()
 	}
 	return nil
+}
+
+// whileDraining is that of capacity, for the first receiving queue whose consumers are freeing resources. The queues'
+// locks must be held.
+func (t *transaction) whileDraining(err error) error {
+	for q, part := range t.parts {
+		if len(part.Sends) > 0 && Room(err) == nil {
+			err = q.capacity.whileDraining(err)
+		}
+	}
+	return err
 }
 
 // check returns an error if q cannot apply its part of the batch, and adds that part's needs to the transaction. The

@@ -71,7 +71,7 @@ func (c *Cursor) Start(retained []*Message, revision uint64) {
 	}
 	for _, m := range retained {
 		q.tables.mu.RLock()
-		match := &topicMatch{settings: q.tables.addresses.settingsOfTopic(*topicOf(m))}
+		match := &topicMatch{settings: q.tables.addresses.settingsOfTopic(*topicOf(m)), retained: len(retained)}
 		q.tables.mu.RUnlock()
 		m.Stored = true
 		if err := c.offer(m, match, nil); err != nil {

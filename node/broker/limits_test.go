@@ -45,7 +45,8 @@ func TestConsumerThatFeedsItselfIsBounded(t *testing.T) {
 func TestTopicLimitsApplyToEveryKindOfFilter(t *testing.T) {
 	for _, filters := range [][]string{{"small", "large"}, {"#"}, {"*", "small"}} {
 		f := newFixture(t, Settings{})
-		f.Configure(func(name string) Settings { return map[string]Settings{"small": {Messages: 2}}[name] })
+		settings := map[string]Settings{"small": {Messages: 2, WhenFull: DropWhenFull}}
+		f.Configure(func(name string) Settings { return settings[name] })
 		for range 4 {
 			f.subscribe("s", filters...) // subscribing again must not reset the count
 			f.must(f.post(textTo(topicAt("small"), "s")))
@@ -125,7 +126,7 @@ func TestNamesUsedOnceDoNotFillTheBudget(t *testing.T) {
 }
 
 func TestEveryDropIsCounted(t *testing.T) {
-	f := newFixture(t, Settings{Messages: 2})
+	f := newFixture(t, Settings{Messages: 2, WhenFull: DropWhenFull})
 	offline := f.subscribe("s", "t")
 	for range 3 {
 		f.must(f.post(textTo(topicAt("t"), "x")))

@@ -41,8 +41,9 @@ func TestALossOutlastsRestartsUntilItIsConfirmed(t *testing.T) {
 			f.must(f.Memory.Sync())
 			log = log.CrashAt(log.Len())
 		}
-		f = restoreFixture(t, log, Settings{Messages: 1})
-		q, err := f.Subscription(ID{Protocol: toldProtocol, Name: "mine"}, Settings{Messages: 1})
+		dropping := Settings{Messages: 1, WhenFull: DropWhenFull}
+		f = restoreFixture(t, log, dropping)
+		q, err := f.Subscription(ID{Protocol: toldProtocol, Name: "mine"}, dropping)
 		f.must(err)
 		f.must(q.Collect(Binding{Filter: "news", QoS: 1, Guard: scope}))
 		q.FollowScope()

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -39,7 +40,7 @@ func (p *placement) stored() bool { return p.queue.entry != nil && !mayBeLost(p.
 // exceedsUnpaged reports whether a stored queue has reached the default limit for messages that cannot be paged out.
 func (p *placement) exceedsUnpaged() bool {
 	q := p.queue
-	return q.entry != nil && !p.stored() && p.limits.settings.defaultBytes && q.capacity.memory() > defaultBytes
+	return q.entry != nil && !p.stored() && p.limits.settings.defaultBytes && q.capacity.limitedMemory() > defaultBytes
 }
 
 // memory returns the cost of the delivery, and that of a shared body that nobody has paid for yet.
@@ -179,7 +180,7 @@ func put(q *queue, m *Message, how sendKind) error {
 		r.Quota = 0
 		r.BeyondBudget = true
 	}
-	return p.admit(r)
+	return q.capacity.whileDraining(p.admit(r))
 }
 
 // offer adds a published message to the subscription, or returns why the subscription loses it; see dropReason. The
@@ -207,9 +208,12 @@ func (t *target) offer(m *Message, match *topicMatch, body *sharedBody, how send
 	if !t.guaranteed && isEvent(m, q.resources.syntax) {
 		return q.eventGaps().offer(&p)
 	}
+	if match.retained > 0 {
+		p.limits = cmp.Or(q.capacity.replayCounter(match.retained), p.limits)
+	}
 	policy := q.capacity.policy(topic)
 	limit := q.capacity.exceeded(p.limits, allowance{}, m)
-	if limit != withinLimits && !(t.guaranteed && policy.refusesAt(limit, p.limits)) {
+	if limit != withinLimits && (!t.guaranteed || policy == DropWhenFull) {
 		return ErrFull
 	}
 	if p.exceedsUnpaged() {

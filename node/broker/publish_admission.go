@@ -12,13 +12,6 @@ import (
 // guaranteed targets are therefore checked before any subscription gets the message. Concurrent publishers can each
 // exceed a limit by one message.
 
-// refusesAt reports whether reaching limit refuses the publisher under this policy.
-func (p FullPolicy) refusesAt(limit limitName, limits *limitCounter) bool {
-	isDefault := limit == maxMessages && limits.settings.defaultMessages ||
-		limit == maxBytes && limits.settings.defaultBytes
-	return p == RefuseWhenFull || p == RefuseUnlessLimited && isDefault
-}
-
 // copyCost returns the memory that the subscription needs for a message whose body is already paid for.
 func (t *target) copyCost(m *Message) int {
 	if t.queue.entry != nil && !mayBeLost(m, t.matched) {
@@ -50,7 +43,7 @@ func (t *target) check(topic *Settings, messages ...*Message) (err error) {
 	limits := t.limitsFor(topic)
 	policy := q.capacity.policy(topic)
 	limit := q.capacity.exceeded(limits, allowance{}, messages...)
-	if limit != withinLimits && policy.refusesAt(limit, limits) {
+	if limit != withinLimits && policy != DropWhenFull {
 		err = q.capacity.refuse(limit, limits, messages)
 	} else if policy == RefuseWhenFull {
 		p := t.placement(messages[0], topic, nil)
@@ -175,7 +168,19 @@ func (ts *tables) admitPublish(
 		needs.Memory = 0
 	}
 	if _, err := ts.admission.Admit(needs.Request); err != nil {
-		return 0, err
+		return 0, match.whileDraining(err)
 	}
 	return needs.Memory, nil
+}
+
+// whileDraining is that of capacity, for the first guaranteed target whose consumers are freeing resources.
+func (match *topicMatch) whileDraining(err error) error {
+	for i := 0; i < len(match.targets) && Room(err) == nil; i++ {
+		if t := &match.targets[i]; t.guaranteed {
+			t.queue.mu.Lock()
+			err = t.queue.capacity.whileDraining(err)
+			t.queue.mu.Unlock()
+		}
+	}
+	return err
 }

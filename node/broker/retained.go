@@ -217,7 +217,7 @@ func (q *queue) addAsOf(version uint64, m *Message, binding Binding) {
 		t.activeBinding = newActiveBinding(q, binding)
 		settings = nil
 	}
-	match := &topicMatch{settings: settings}
+	match := &topicMatch{settings: settings, retained: ts.retained.size()}
 	defer match.flush()
 	if err := t.offer(m, match, body, replayedRetained); err != nil {
 		q.countDrop(dropReason(err), m)

@@ -17,6 +17,7 @@ type topicMatch struct {
 	settings *Settings // the topic's settings; nil if the broker was never configured
 	filtered bool      // a subscriber's selector rejected the message
 	flushers []Flusher // of the consumers that have got the message
+	retained int       // for the replay of a retained message: how many there are
 	mirrored bool      // the queue owner has accepted the message already
 
 	histories []*history // of the filters that matched

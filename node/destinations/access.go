@@ -21,9 +21,10 @@ type Condition map[string][]string
 
 // A Grant gives permissions and names to users with a token. A {claim} in either stands for that claim's value.
 type Grant struct {
-	When   Condition `yaml:"when"` // empty: all users with a token
-	Rights []Right   `yaml:"rights"`
-	Names  []string  `yaml:"names"`
+	When   Condition  `yaml:"when"` // empty: all users with a token
+	Rights []Right    `yaml:"rights"`
+	Names  []string   `yaml:"names"`
+	Limits UserLimits `yaml:"limits"`
 }
 
 // A MessagingRule lets two users exchange messages, in both directions, if one meets From and the other To.

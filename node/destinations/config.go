@@ -285,7 +285,7 @@ func (s *Setting) read(d *address.Dialect) (*setting, error) {
 }
 
 var fullPolicies = map[string]broker.FullPolicy{
-	"": broker.RefuseUnlessLimited, "drop": broker.DropWhenFull, "refuse": broker.RefuseWhenFull,
+	"": broker.RefuseIfLasting, "drop": broker.DropWhenFull, "refuse": broker.RefuseWhenFull,
 }
 
 // defaultDeadLetter is the default dead-letter queue. By default, a message goes there after defaultAttempts

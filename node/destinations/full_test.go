@@ -28,7 +28,7 @@ func TestWhenFullComesFromTheFirstEntryThatSetsIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]broker.FullPolicy{
-		"a.b": broker.DropWhenFull, "a.c": broker.RefuseWhenFull, "a.b.c": broker.RefuseUnlessLimited,
+		"a.b": broker.DropWhenFull, "a.c": broker.RefuseWhenFull, "a.b.c": broker.RefuseIfLasting,
 	} {
 		if got := r.Settings(name).WhenFull; got != want {
 			t.Errorf("%s: policy %d, want %d", name, got, want)

@@ -40,7 +40,7 @@ func (c *Config) rules(domain string) (*rules, error) {
 	rules.local = c.IsLocal()
 	rules.revoked = c.Auth.RevokedUsers
 	rules.limits = c.Limits
-	if err := c.checkStorage(); err != nil {
+	if err := cmp.Or(c.checkStorage(), c.checkUserLimits()); err != nil {
 		return nil, err
 	}
 	if rules.roomLogs, err = c.roomLogs(syntax); err != nil {

@@ -15,26 +15,28 @@ func (c *Config) checkStorage() error {
 			"it has no key storage; use limits.perUser.storage")
 		return c.locate(err, "limits.perConnection.storage")
 	}
-	check := func(path string, bytes int) error {
-		if bytes < 0 || bytes == 0 && c.Line(path) > 0 { // zero could mean no storage or no limit
-			return c.locate(configError("CONFIG_LIMIT_INVALID", path,
-				"it must be positive; leave it out for the default"), "%s", path)
-		}
-		return nil
-	}
 	for i, u := range c.Users {
-		if err := check(fmt.Sprintf("users[%d].storage", i), u.Storage); err != nil {
+		if err := c.checkPositive(fmt.Sprintf("users[%d].storage", i), u.Storage); err != nil {
 			return err
 		}
 	}
-	if err := check("limits.disk", c.Limits.Disk); err != nil {
+	if err := c.checkPositive("limits.disk", c.Limits.Disk); err != nil {
 		return err
 	}
 	if disk := c.Limits.Disk; disk > 0 && disk < minDisk {
 		err := configError("CONFIG_LIMIT_INVALID", "limits.disk", "it must be at least 4MiB, got %d bytes", disk)
 		return c.locate(err, "limits.disk")
 	}
-	return check("limits.perUser.storage", c.Limits.PerUser.Storage)
+	return c.checkPositive("limits.perUser.storage", c.Limits.PerUser.Storage)
+}
+
+// checkPositive also refuses a limit that is written as 0, which could mean nothing or no limit.
+func (c *Config) checkPositive(path string, limit int) error {
+	if limit < 0 || limit == 0 && c.Line(path) > 0 {
+		return c.locate(configError("CONFIG_LIMIT_INVALID", path,
+			"it must be positive; leave it out for the default"), "%s", path)
+	}
+	return nil
 }
 
 // limitStorage gives the broker the disk quota and the users' storage quotas.

@@ -15,13 +15,14 @@ import (
 // User is a user who may connect. On a node without logins, every client has all permissions, but manage only if
 // the node is local (see Config.IsLocal).
 type User struct {
-	Name      string   `yaml:"name"`
-	Passcode  string   `yaml:"passcode"` // as `hyroute passcode` prints it
-	Keys      []string `yaml:"keys"`     // IDs of runtimes that log in as this user with their key
-	Rights    []Right  `yaml:"rights"`
-	Names     []string `yaml:"names"`                // registry names that belong to this user
-	Storage   int      `yaml:"storage" unit:"bytes"` // replaces limits.perUser.storage
-	FromToken bool     `yaml:"-"`                    // described by a token, not by the configuration
+	Name      string     `yaml:"name"`
+	Passcode  string     `yaml:"passcode"` // as `hyroute passcode` prints it
+	Keys      []string   `yaml:"keys"`     // IDs of runtimes that log in as this user with their key
+	Rights    []Right    `yaml:"rights"`
+	Names     []string   `yaml:"names"`                // registry names that belong to this user
+	Storage   int        `yaml:"storage" unit:"bytes"` // replaces limits.perUser.storage
+	Limits    UserLimits `yaml:"limits" json:",omitzero"`
+	FromToken bool       `yaml:"-"` // described by a token, not by the configuration
 }
 
 // Right lists a user's permissions for the addresses that match a pattern.

@@ -185,8 +185,7 @@ func (s *Server) serveForwarded(protocol string, conn net.Conn) {
 		s.owner.serveLocally(protocol, conn)
 		return
 	}
-	defer conn.Close()
-	late := time.AfterFunc(surplusTimeout, func() { conn.Close() })
-	defer late.Stop()
-	s.refuseSurplusClient(protocol, conn, cause)
+	surplus := newSurplusConn(conn, cause)
+	defer surplus.Close()
+	s.serveSurplus(protocol, surplus, surplus)
 }

@@ -56,7 +56,7 @@ func connectNative(
 	}
 	n.service = &native.Service{
 		Broker: s.Broker, Resolver: s.Resolver, Auth: s.Auth, Budget: s.Budget, Logger: s.Logger, Runtime: n,
-		Topics: owner,
+		Topics: owner, Drops: s.Drops,
 	}
 	hooks := sessioncost.Hooks(s.Budget, slices.Concat(native.Lanes(), rooms.Lanes())...)
 	hooks.Presence = n.service.Present

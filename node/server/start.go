@@ -337,8 +337,8 @@ func (s *Server) acceptClients(ctx context.Context, gate *startupGate, limit int
 }
 
 func (s *Server) serveTCP(ctx context.Context, protocol string, conn net.Conn) {
-	if cause := surplusCause(conn); cause != nil {
-		s.refuseSurplusClient(protocol, conn, cause)
+	if surplus := asSurplus(conn); surplus != nil {
+		s.serveSurplus(protocol, conn, surplus)
 		return
 	}
 	s.owner.serve(ctx, protocol, conn)

@@ -37,7 +37,7 @@ type surplusConn struct {
 	net.Conn
 	cause   *auth.LimitError
 	began   time.Time
-	closed  chan struct{}
+	closed  chan struct{} // also once it is kept
 	closing sync.Once
 }
 
@@ -52,7 +52,10 @@ func (c *surplusConn) closeAfter(age time.Duration) {
 	select {
 	case <-c.closed:
 	case <-time.After(age - time.Since(c.began)):
-		c.Close()
+		c.closing.Do(func() {
+			c.Conn.Close()
+			close(c.closed)
+		})
 	}
 }
 
@@ -61,23 +64,31 @@ func (c *surplusConn) Close() error {
 	return c.Conn.Close()
 }
 
-// surplusCause returns why a connection must be refused, or nil.
-func surplusCause(conn net.Conn) *auth.LimitError {
+// keep lets the connection stay in the place of one that has ended, and reports whether it can. It cannot keep a
+// descriptor that is reserved for storage.
+func (c *surplusConn) keep() bool {
+	if c.cause.Limit == openFileLimit {
+		return false
+	}
+	c.closing.Do(func() { close(c.closed) })
+	return true
+}
+
+// asSurplus returns nil for a connection that has a place.
+func asSurplus(conn net.Conn) *surplusConn {
 	if secure, ok := conn.(*tls.Conn); ok {
 		conn = secure.NetConn()
 	}
-	if surplus, ok := conn.(*surplusConn); ok {
-		return surplus.cause
-	}
-	return nil
+	surplus, _ := conn.(*surplusConn)
+	return surplus
 }
 
 type surplusKey struct{}
 
 // withSurplusCause is an http.Server's ConnContext. It stores the cause for refuseSurplusRequests.
 func withSurplusCause(ctx context.Context, conn net.Conn) context.Context {
-	if cause := surplusCause(conn); cause != nil {
-		return context.WithValue(ctx, surplusKey{}, cause)
+	if surplus := asSurplus(conn); surplus != nil {
+		return context.WithValue(ctx, surplusKey{}, surplus.cause)
 	}
 	return ctx
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/protocol/httpapi"
+	"github.com/hyroute/hyroute/node/internal/protocol/mqtt"
 )
 
 // monitoringPaths are served on surplus connections too. Otherwise a supervisor would restart a node for being full.
@@ -28,6 +29,16 @@ func refuseSurplusRequests(o *observer, next http.Handler) http.Handler {
 		o.LimitReached(auth.Client{Protocol: HTTP, Remote: r.RemoteAddr}, cause)
 		httpapi.Unavailable(w, cause)
 	})
+}
+
+// serveSurplus refuses a client for which the node has no place. On the queue owner, an MQTT device may take over the
+// place of its own earlier connection.
+func (s *Server) serveSurplus(protocol string, conn net.Conn, surplus *surplusConn) {
+	if protocol != MQTT || s.owner.current.Load() == nil {
+		s.refuseSurplusClient(protocol, conn, surplus.cause)
+		return
+	}
+	s.owner.serveLocally(MQTT, &mqtt.SurplusConn{Conn: conn, Surplus: mqtt.Surplus{Cause: surplus.cause, Keep: surplus.keep}})
 }
 
 // refuseSurplusClient tells a client the cause in its own protocol. It runs that protocol's server over an empty

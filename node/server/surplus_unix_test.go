@@ -78,7 +78,7 @@ func TestSilentSurplusConnectionsGiveWay(t *testing.T) {
 		defer conn.Close()
 		accepted = append(accepted, conn)
 	}
-	if _, err := accepted[0].Write([]byte("x")); err == nil || surplusCause(accepted[1]) == nil {
+	if _, err := accepted[0].Write([]byte("x")); err == nil || asSurplus(accepted[1]) == nil {
 		t.Error("the first connection is still open, or the second is not surplus")
 	}
 	check(t, clients[0].SetDeadline(time.Now().Add(timeouts.Long)))

@@ -167,22 +167,25 @@ type request struct {
 	*message.DestinationRequest
 	positions.Request
 	Try int `json:"try,omitempty"` // for a send: 1 for its first try, and 2 for one that may repeat it
+	// Wait is how many ms a send may wait at the node. Reply marks the answer to a request.
+	Wait  int64 `json:"wait,omitempty"`
+	Reply bool  `json:"reply,omitempty"`
 
 	service string // "" for the queue owner's
 }
 
 // outgoing encodes a request to the queue owner. The client's endpoint must already be open.
-func (cl *Client) outgoing(r *message.DestinationRequest) layer.Outgoing { return cl.withBody(r, nil) }
-
-func (cl *Client) withBody(r *message.DestinationRequest, body []byte) layer.Outgoing {
-	return cl.encode(request{DestinationRequest: r}, body)
+func (cl *Client) outgoing(r *message.DestinationRequest) layer.Outgoing {
+	return cl.encode(request{DestinationRequest: r}, nil)
 }
 
 func (cl *Client) encode(r request, body []byte) layer.Outgoing {
 	from, _ := cl.endpoint()
 	head, _ := json.Marshal(r) // it has only strings, integers and booleans
 	content := append(append(head, '\n'), body...)
-	return layer.Outgoing{From: from.Address(), To: cmp.Or(r.service, cl.service()), RelayOnly: true, Body: content}
+	return layer.Outgoing{
+		From: from.Address(), To: cmp.Or(r.service, cl.service()), RelayOnly: true, Body: content, Total: r.Wait > 0,
+	}
 }
 
 // acknowledge sends an accept or return request, and retries until it is delivered or the runtime stops. Retrying is

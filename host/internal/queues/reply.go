@@ -14,24 +14,24 @@ import (
 // web/src/layers/queues/destination-service.ts has the same value.
 const maxQuickReply = 1024
 
-// Reply sends an answer. It is no error if the caller's temporary queue is gone or full. Reply does not wait for the
-// node if the answer is small and needs no permission, because the job's acknowledgement cannot overtake it.
-func (cl *Client) Reply(request *message.DestinationRequest, body []byte) error {
+// Reply sends an answer. It is no error if the caller's temporary queue is gone. Reply does not wait for the node if the
+// answer is small and needs no permission, because the job's acknowledgement cannot overtake it.
+func (cl *Client) Reply(answer *message.DestinationRequest, body []byte) error {
 	ctx := cl.port.Context()
-	request.ID = rand.Text()
-	temporary := strings.HasPrefix(request.At, "temp-")
-	if temporary && len(body) <= maxQuickReply && cl.port.Node().Connected {
-		return cl.postReply(ctx, request, body)
+	answer.ID = rand.Text()
+	r := request{DestinationRequest: answer, Reply: strings.HasPrefix(answer.At, "temp-")}
+	if r.Reply && len(body) <= maxQuickReply && cl.port.Node().Connected {
+		return cl.postReply(ctx, r, body)
 	}
-	_, err := cl.Ask(ctx, request, body)
-	if temporary && callerIsGone(err) {
+	_, err := cl.ask(ctx, r, body)
+	if r.Reply && callerIsGone(err) {
 		return nil
 	}
 	return err
 }
 
 // postReply returns once the answer has its place in the session. A failure becomes a warning.
-func (cl *Client) postReply(ctx context.Context, request *message.DestinationRequest, body []byte) error {
+func (cl *Client) postReply(ctx context.Context, r request, body []byte) error {
 	closed := false
 	cl.work.Update(func() {
 		closed = cl.closed
@@ -40,18 +40,19 @@ func (cl *Client) postReply(ctx context.Context, request *message.DestinationReq
 		}
 	})
 	if closed {
-		return &layer.Error{Code: layer.Closed, To: request.At}
+		return &layer.Error{Code: layer.Closed, To: r.At}
 	}
 	ctx, cancel := cl.port.WithDeadline(ctx)
-	wait := cl.port.Request(ctx, cl.withBody(request, body))
+	r.Wait = waitOf(ctx, r.DestinationRequest)
+	wait := cl.port.Request(ctx, cl.encode(r, body))
 	go func() {
 		defer cancel()
 		defer cl.work.Update(func() { cl.requests-- })
 		_, err := wait()
 		if failed := layer.ErrorOf(err); failed.Answer != nil {
-			err = explain(request, *failed)
+			err = explain(r.DestinationRequest, *failed)
 		} else if err != nil && ctx.Err() == nil {
-			_, err = cl.Ask(ctx, request, body) // the ID lets the node recognize a repeat
+			_, err = cl.ask(ctx, r, body) // the ID lets the node recognize a repeat
 		}
 		if err != nil && !callerIsGone(err) {
 			cl.port.Warn(fmt.Errorf("a reply may be lost: %w", err))
@@ -60,7 +61,4 @@ func (cl *Client) postReply(ctx context.Context, request *message.DestinationReq
 	return nil
 }
 
-func callerIsGone(err error) bool {
-	reason := layer.ErrorOf(err).Reason
-	return reason == "not-found" || reason == "queue-full"
-}
+func callerIsGone(err error) bool { return layer.ErrorOf(err).Reason == "not-found" }

@@ -9,6 +9,9 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 )
 
+// ErrDisconnected means that the node has ended an MQTT connection without answering the packet.
+var ErrDisconnected = errors.New("the connection ended")
+
 // An MQTTClient speaks MQTT 5 at QoS 1.
 type MQTTClient struct {
 	login   Login
@@ -94,7 +97,10 @@ func (c *MQTTClient) ask(encode func(*bytes.Buffer) error) error {
 	c.write(encode)
 	p, open := await(c.answers)
 	if !open {
-		return errors.New("the connection ended")
+		return ErrDisconnected
+	}
+	if p.FixedHeader.Type == packets.Disconnect {
+		return fmt.Errorf("%#x %s: %w", p.ReasonCode, p.Properties.ReasonString, ErrDisconnected)
 	}
 	if code := append(p.ReasonCodes, p.ReasonCode)[0]; code >= 0x80 {
 		return fmt.Errorf("%#x %s", code, p.Properties.ReasonString)

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hyroute/hyroute/node/internal/backpressure"
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp/codec"
 	"github.com/hyroute/hyroute/node/internal/protocol/inbound"
 	"github.com/hyroute/hyroute/node/internal/tests/protocoltest"
@@ -25,7 +26,7 @@ type node struct {
 
 func withNode(t *testing.T, config string, test func(n *node)) {
 	synctest.Test(t, func(t *testing.T) {
-		t.Cleanup(func() { time.Sleep(fullQueueRetry) })
+		t.Cleanup(func() { time.Sleep(backpressure.Poll) })
 		n := protocoltest.New(t, config)
 		test(&node{n, t, &Server{
 			Broker: n.Broker, Resolver: n.Resolver, Auth: n.Auth, Budget: n.Budget, Drops: n.Drops,

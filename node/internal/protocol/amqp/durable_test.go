@@ -2,7 +2,9 @@ package amqp
 
 import (
 	"testing"
+	"time"
 
+	"github.com/hyroute/hyroute/node/internal/backpressure"
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp/codec"
 	"github.com/hyroute/hyroute/node/internal/storage/journal/journaltest"
 )
@@ -28,6 +30,8 @@ func TestNothingLeavesBeforeTheSync(t *testing.T) {
 
 		log.Full.Store(true)
 		sender.transfer(transfer, text("3"))
+		sender.expectNothing() // the consumer may free some space
+		time.Sleep(backpressure.Patience)
 		sender.expectRejected(codec.ResourceLimitExceeded, "disk is full")
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hyroute/hyroute/node/budget"
+	"github.com/hyroute/hyroute/node/internal/backpressure"
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp/codec"
 	"github.com/hyroute/hyroute/node/internal/protocol/oversize"
 )
@@ -23,7 +24,7 @@ func TestFullQueueHoldsOnlyItsProducer(t *testing.T) {
 		worker.settle(worker.receive("a"), codec.Accepted)
 		worker.receive("b")
 		c.expectAccepted()
-		time.Sleep(fullQueueTimeout)
+		time.Sleep(backpressure.Patience)
 		c.expectRejected(codec.ResourceLimitExceeded, "maxMessages")
 		for range producerCredit + 1 {
 			c.transfer(codec.Transfer{}, text("m"))
@@ -37,13 +38,15 @@ func TestRateAndSubscriptionLimits(t *testing.T) {
 		c := n.connect()
 		c.publish("q", "a", "b")
 		c.transfer(codec.Transfer{}, text("c"))
-		c.expectRejected(codec.ResourceLimitExceeded, "messagesPerSecond")
+		c.expectNothing()
+		time.Sleep(500 * time.Millisecond)
+		c.expectAccepted()
 		first := c.consumer("q", 0)
 		c.consumer("q", 0)
 		c.expectDetached(codec.ResourceLimitExceeded, "subscriptions")
 		c.detach(first, true)
 		c.consumer("q", 5)
-		c.receive("a", "b")
+		c.receive("a", "b", "c")
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/drops"
+	"github.com/hyroute/hyroute/node/internal/backpressure"
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp/codec"
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp/convert"
 )
@@ -153,21 +154,16 @@ func (l *producerLink) receive(raw []byte) error {
 	case err != nil:
 		return err
 	case t != nil:
-		l.answer(r, t, t.addSend(s))
-	case s.message.To.Host != "":
-		return l.forward(r, s)
+		l.answer(r, t, t.addSend(s, len(raw)))
 	default:
-		l.submit(r, s)
+		l.submit(r, s, traffic{1, len(raw)})
 	}
 	return nil
 }
 
-// prepare applies the rate limits, and converts and addresses a message.
+// prepare converts and addresses a message.
 func (l *producerLink) prepare(raw []byte, parsed *codec.Message) (s send, err error) {
 	c := l.connection
-	if err := c.login.Allow(len(raw)); err != nil {
-		return s, err
-	}
 	if s.message, err = convert.Decode(raw, parsed, c.container.user); err != nil {
 		return s, err
 	}
@@ -203,17 +199,41 @@ func (l *producerLink) prepare(raw []byte, parsed *codec.Message) (s send, err e
 	return s, s.address(c.addresses, false)
 }
 
-// submit passes a message to the broker. It adds the message to the backlog instead if its queue is full or earlier
-// messages are waiting.
-func (l *producerLink) submit(r receipt, s send) {
+// submit passes a message to the broker. It adds the message to the backlog instead if it has to wait for a rate limit
+// or for room, or if earlier messages are waiting.
+func (l *producerLink) submit(r receipt, s send, paced traffic) {
+	now := false
 	if l.operations.empty() {
-		if err := l.put(s); broker.Room(err) == nil {
+		now = l.connection.login.Allow(paced.bytes) == nil
+	}
+	if now {
+		paced = traffic{}
+	}
+	if s.message.To.Host != "" {
+		forward := func(err error) {
+			if err == nil {
+				err = l.forward(r, s)
+			}
+			if err != nil {
+				l.answer(r, nil, err)
+			}
+		}
+		if now {
+			forward(nil)
+		} else {
+			l.operations.add(operation{cost: s.cost(), paced: paced, try: func() error { return nil }, done: forward})
+		}
+		return
+	}
+	if now {
+		if err := l.put(s); !backpressure.CanWait(err) {
 			l.answer(r, nil, err)
 			return
 		}
 	}
 	l.operations.add(operation{
-		cost: s.cost(), try: func() error { return l.put(s) }, done: func(err error) { l.answer(r, nil, err) },
+		cost: s.cost(), paced: paced, try: func() error { return l.put(s) },
+		done: func(err error) { l.answer(r, nil, err) },
 	})
 }
 

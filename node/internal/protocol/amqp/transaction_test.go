@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyroute/hyroute/node/internal/backpressure"
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp/codec"
 )
 
@@ -49,7 +50,7 @@ func TestTransactionIsAllOrNothing(t *testing.T) {
 			tx.post("full", "m")
 			tx.expectAccepted()
 			tx.discharge(false)
-			time.Sleep(fullQueueTimeout)
+			time.Sleep(backpressure.Patience)
 			tx.expectRejected(codec.TransactionRollback, "maxMessages")
 		},
 		"refused send": func(tx testTransaction) {

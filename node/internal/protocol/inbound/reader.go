@@ -76,10 +76,6 @@ func (r *Reader) renewDeadline() error {
 	return r.conn.SetReadDeadline(r.deadline)
 }
 
-// KeepOpen restarts the idle timeout, and reports whether the connection is neither stopped nor closed on this side. It
-// is for a caller that has stopped reading while it waits for room in a queue.
-func (r *Reader) KeepOpen() bool { return r.Cause() == nil && r.renewDeadline() == nil }
-
 // Stop makes reads fail with cause, so that the connection's own goroutine can tell the client. It closes the
 // connection after closeTimeout. Only the first call has an effect.
 func (r *Reader) Stop(cause error) { r.StopWithin(cause, closeTimeout) }

@@ -132,13 +132,16 @@ func TestRefusalsNameTheLimit(t *testing.T) {
 		if codes = append(codes, ann.subscribe("b", 0)); string(codes) != "\x8f\x00\x01\x97\x00" {
 			t.Errorf("SUBACK codes %x", codes)
 		}
-		for range 3 {
-			ann.publish("t", "x", 1)
-			ack = ann.next(packets.Puback)
+		began := time.Now()
+		for _, qos := range []byte{1, 0, 0, 1} {
+			ann.publish("t", "x", qos)
 		}
-		wantReason(t, ack, packets.ErrQuotaExceeded, "messagesPerSecond")
-		ann.publish("t", "x", 0)
-		wantReason(t, ann.next(packets.Disconnect), packets.ErrMessageRateTooHigh, "messagesPerSecond")
+		for range 2 {
+			wantReason(t, ann.next(packets.Puback), packets.CodeSuccess, "")
+		}
+		if took := time.Since(began); took != 3*time.Second {
+			t.Errorf("four messages took %v at one a second", took)
+		}
 	})
 }
 
@@ -185,7 +188,7 @@ func TestPingPassesABlockedPublish(t *testing.T) {
 }
 
 func TestAddressLimitsApplyToSessions(t *testing.T) {
-	withLogins(t, "addressSettings: [{match: events.#, maxMessages: 2}]", func(t *testing.T, s *secured) {
+	withLogins(t, "addressSettings: [{match: events.#, maxMessages: 2, whenFull: drop}]", func(t *testing.T, s *secured) {
 		ann, sender := s.user("ann", kept), s.user("sender")
 		ann.subscribe("events/a", 1)
 		ann.subscribe("other", 1)
@@ -198,4 +201,35 @@ func TestAddressLimitsApplyToSessions(t *testing.T) {
 			t.Errorf("%d messages were dropped, want 3", n)
 		}
 	})
+}
+
+// A refusal in a PUBACK would make the client give the message up.
+func TestASessionThatStaysFullEndsThePublishersConnection(t *testing.T) {
+	withLogins(t, "addressSettings: [{match: events, maxMessages: 1}]", func(t *testing.T, s *secured) {
+		ann, sender := s.user("ann", kept), s.user("sender")
+		ann.subscribe("events", 1)
+		ann.conn.Close()
+		sender.publish("events", "x", 1)
+		sender.next(packets.Puback)
+		sender.publish("events", "y", 1)
+		wantReason(t, sender.next(packets.Disconnect), packets.ErrQuotaExceeded, "maxMessages")
+	})
+}
+
+func TestADeviceTakesOverItsOwnPlace(t *testing.T) {
+	for _, limits := range []string{"{connections: 1}", "{perUser: {connections: 1}}"} {
+		withLogins(t, "limits: "+limits, func(t *testing.T, s *secured) {
+			connect := func(id string) (*client, *packets.Packet) {
+				return s.connect(5, s.Token("ann", "#", time.Hour), func(p *packets.Packet) {
+					p.Connect.ClientIdentifier = id
+				})
+			}
+			for range 3 {
+				_, ack := connect("meter")
+				wantReason(t, ack, packets.CodeSuccess, "")
+				_, ack = connect("other")
+				wantReason(t, ack, packets.ErrQuotaExceeded, "connections")
+			}
+		})
+	}
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/broker"
-	"github.com/hyroute/hyroute/node/budget"
+	"github.com/hyroute/hyroute/node/internal/backpressure"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -24,7 +24,7 @@ func codeOf(err error) packets.Code {
 		return packets.ErrNotAuthorized
 	case errors.Is(err, auth.ErrDraining):
 		return packets.ErrServerShuttingDown
-	case errors.Is(err, broker.ErrFull), errors.Is(err, budget.ErrExceeded), isLimit(err):
+	case errors.Is(err, broker.ErrFull), backpressure.Passing(err), isLimit(err):
 		return packets.ErrQuotaExceeded
 	case !errors.As(err, &refused):
 		return packets.ErrUnspecifiedError

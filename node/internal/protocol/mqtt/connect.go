@@ -32,7 +32,7 @@ func (c *connection) handshake() error {
 	if err == nil {
 		err = c.connect(p)
 	}
-	if err != nil {
+	if err != nil && err != errReconnect {
 		if code, ok := connectCode(err, c.version); ok {
 			c.refuse(packets.Connack, 0, code, err)
 		}
@@ -73,6 +73,9 @@ func (c *connection) connect(p *packets.Packet) (err error) {
 	} else if err != nil {
 		return fmt.Errorf("%w: %w", packets.ErrServerUnavailable, err)
 	}
+	if c.surplus.Keep != nil && !c.surplus.Keep() {
+		return errReconnect
+	}
 	answer.Properties.ReceiveMaximum = maxReceived
 	answer.Properties.TopicAliasMaximum = maxAliases
 	answer.Properties.MaximumPacketSize = uint32(c.reader.limit)
@@ -104,7 +107,8 @@ func (c *connection) authenticate(p *packets.Packet) (err error) {
 	}
 	c.login, err = c.server.Auth.Login(auth.Credentials{
 		Protocol: destinations.MQTT, Remote: c.remote, Name: string(p.Connect.Username),
-		Password: string(p.Connect.Password),
+		Password: string(p.Connect.Password), Device: strings.Clone(p.Connect.ClientIdentifier),
+		Full: c.surplus.Cause,
 	})
 	return err
 }

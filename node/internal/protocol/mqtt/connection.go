@@ -24,6 +24,7 @@ type connection struct {
 	forwards forwards
 	server   *Server
 	remote   string
+	surplus  Surplus
 	source   *inbound.Reader
 	reader   packetReader
 	input    inbound.Input[incoming]
@@ -54,6 +55,9 @@ func newConnection(s *Server, conn net.Conn) *connection {
 	c := &connection{
 		server: s, remote: conn.RemoteAddr().String(), source: inbound.NewReader(conn), version: 4,
 		account: s.Budget.Account(budget.Buffers), gone: make(chan struct{}),
+	}
+	if returning, ok := conn.(*SurplusConn); ok {
+		c.surplus = returning.Surplus
 	}
 	c.forwards.connection = c
 	c.publisher = publisher{server: s, await: c.input.Await}

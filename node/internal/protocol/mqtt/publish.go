@@ -6,12 +6,11 @@ import (
 	"fmt"
 	"hash/crc32"
 	"strings"
-	"time"
 
 	"github.com/mochi-mqtt/server/v2/packets"
 
-	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/drops"
+	"github.com/hyroute/hyroute/node/internal/backpressure"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 	"github.com/hyroute/hyroute/runtime/address"
 )
@@ -117,14 +116,17 @@ func (c *connection) answerPublish(p *packets.Packet, kind byte, refused error) 
 		if errors.Is(refused, journal.ErrStopped) {
 			return refused // the client repeats it after the restart
 		}
-		if c.version == 5 && qos > 0 {
+		if stopped, ok := refused.(stoppedError); ok {
+			return stopped.error
+		}
+		// Clients give up a message that is refused, but repeat one that is unanswered when the connection ends.
+		repeat := backpressure.Passing(refused) && c.fatal(qos, refused) &&
+			!backpressure.Oversized(refused, p.FixedHeader.Remaining, c.server.Budget)
+		if c.version == 5 && qos > 0 && !repeat {
 			c.refuse(kind, p.PacketID, codeOf(refused), refused)
 			return nil
 		}
 		c.server.Drops.Add(drops.Refused, fmt.Sprintf("MQTT topic %.200s: %.200v", p.TopicName, refused), 1)
-		if c.version == 5 && isLimit(refused) {
-			return fmt.Errorf("%w: %w", packets.ErrMessageRateTooHigh, refused)
-		}
 		if c.fatal(qos, refused) {
 			return refused
 		}
@@ -151,7 +153,7 @@ func (c *connection) fatal(qos byte, err error) bool {
 	if errors.As(err, &refused) && refused.Code == address.MalformedName {
 		return true
 	}
-	return (qos > 0 || isLimit(err)) && !c.server.Resolver.AcknowledgesFailures()
+	return qos > 0 && !c.server.Resolver.AcknowledgesFailures()
 }
 
 // unalias records the MQTT 5 topic alias that a PUBLISH defines, or replaces the alias that it uses with the topic.
@@ -178,10 +180,13 @@ func (c *connection) unalias(p *packets.Packet) error {
 	return nil
 }
 
-// deliver sends a message. Before MQTT 5 a client cannot be told that a queue is full, so it is slowed down instead.
+// deliver sends a message. It slows the client down at a rate limit or a full queue.
 func (c *connection) deliver(p *packets.Packet) error {
-	if err := c.login.Allow(p.FixedHeader.Remaining); err != nil || c.isBridgeStatus(p.TopicName) {
-		return err
+	if err := c.source.Pace(c.login, p.FixedHeader.Remaining, c.publisher.await); err != nil {
+		return stoppedError{err}
+	}
+	if c.isBridgeStatus(p.TopicName) {
+		return nil
 	}
 	m, err := newMessage(p, c.origin, c.server.Resolver, c.login.User())
 	if err != nil {
@@ -190,19 +195,16 @@ func (c *connection) deliver(p *packets.Packet) error {
 	if err = c.publisher.send(p.TopicName, m, c.login.User()); err == errForward {
 		return cmp.Or(c.forwards.send(p, m), errForward)
 	}
-	if err == nil || c.version == 5 || m.QoS == 0 || broker.Room(err) == nil {
+	if err == nil || m.QoS == 0 || !backpressure.CanWait(err) {
 		return err
 	}
-	retry := func() error {
-		if err := c.source.Denied(); err != nil {
-			return err
-		}
-		return c.publisher.send(p.TopicName, m, c.login.User())
-	}
-	patience := cmp.Or(c.server.Patience, 10*time.Second)
-	c.input.Await(func() { err = broker.Patiently(patience, c.source.KeepOpen, retry) })
+	send := func() error { return c.publisher.send(p.TopicName, m, c.login.User()) }
+	c.input.Await(func() { err = c.source.Retry(c.server.Patience, send) })
 	return err
 }
+
+// A stoppedError is the cause for which a connection has ended while its message waited.
+type stoppedError struct{ error }
 
 // released handles PUBREL, by which the client confirms that it will not send the message again.
 func (c *connection) released(p *packets.Packet) error {

@@ -9,11 +9,16 @@ import (
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
-// Who sends faster than others take goes at their pace in 3.1.1, which has no word for a full queue, and is told so in 5.
+// A client that sends faster than the consumers take goes at their pace.
 func TestFullQueue(t *testing.T) {
+	t.Run("3.1.1", func(t *testing.T) { testFullQueue(t, 4) })
+	t.Run("5", func(t *testing.T) { testFullQueue(t, 5) })
+}
+
+func testFullQueue(t *testing.T, version byte) {
 	at := serve(t, &Server{Patience: timeouts.Short}, "addressSettings: [{match: small, maxMessages: 2}]")
 	const messages = 200
-	sender, _ := login(t, at, 4, "sender", nil)
+	sender, _ := login(t, at, version, "sender", nil)
 	publish := func(c *client, n int) {
 		c.send(&packets.Packet{FixedHeader: header(packets.Publish, 1), TopicName: "queue:///small", Payload: fmt.Append(nil, n), PacketID: uint16(n + 1)})
 	}
@@ -22,11 +27,6 @@ func TestFullQueue(t *testing.T) {
 	}
 	for range 2 {
 		sender.next(packets.Puback)
-	}
-	newer, _ := login(t, at, 5, "newer", nil)
-	publish(newer, messages)
-	if p := newer.next(packets.Puback); p.ReasonCode != packets.ErrQuotaExceeded.Code {
-		t.Errorf("MQTT 5 is told %#x", p.ReasonCode)
 	}
 	c, _ := login(t, at, 4, "consumer", nil)
 	c.subscribe("queue:///small", 1)

@@ -43,7 +43,7 @@ type Server struct {
 	Logger   *slog.Logger  // nil: no logging
 	Packet   int           // maximum packet size in bytes; 0: limits.messageSize, or 16 MiB
 	Expiry   time.Duration // maximum lifetime of an offline session; 0: limits.sessionExpiry, or a week
-	Patience time.Duration // how long a PUBLISH before MQTT 5 waits for room in a full queue; default 10 s
+	Patience time.Duration // how long a PUBLISH waits for room in a full queue; default 10 s
 
 	Auth   *auth.Authenticator
 	Budget *budget.Budget // nil: unlimited

@@ -308,6 +308,7 @@ func (s *Service) isBanned(c *client) bool {
 
 // Close ends the consumers and temporary addresses of all clients. Call it after the last Handle.
 func (s *Service) Close() {
+	s.waiting.stop()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for url, c := range s.clients {

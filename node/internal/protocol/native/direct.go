@@ -37,7 +37,7 @@ func (s *Service) BeginSendAs(
 		d.record = func() { d.undo = record(to.Destination.String()) }
 	}
 	d.pending.Add(1)
-	d.put(to, true, d.finish)
+	_ = d.put(to, true, d.finish) // the caller is told of a full queue, and repeats the call
 	return d.wait
 }
 

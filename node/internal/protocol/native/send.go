@@ -3,9 +3,11 @@ package native
 import (
 	"errors"
 	"math/rand/v2"
+	"time"
 
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/backpressure"
 	"github.com/hyroute/hyroute/node/internal/protocol/dedupheader"
 	"github.com/hyroute/hyroute/node/internal/protocol/nativewire"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
@@ -43,13 +45,7 @@ func (r *request) send(to destinations.Resolution) {
 
 // store sends the request's message, unless it repeats an earlier request.
 func (r *request) store(to destinations.Resolution, confirm sendResult) {
-	put := func(done sendResult) {
-		if err := r.login.Allow(r.size); err != nil {
-			done("", err)
-			return
-		}
-		r.put(to, true, done)
-	}
+	put := func(done sendResult) { r.admit(to, done) }
 	if r.ID == "" || len(r.ID) > maxRequestID {
 		put(confirm)
 		return
@@ -90,25 +86,31 @@ func (r *request) storeID(to destinations.Resolution, key requestKey, done sendR
 }
 
 // put commits the message without waiting. If retry is set and the address was deleted after it was resolved, put
-// resolves it once more.
-func (r *request) put(to destinations.Resolution, retry bool, done sendResult) {
+// resolves it once more. If the send may wait for room, put returns the refusal and does not call done.
+func (r *request) put(to destinations.Resolution, retry bool, done sendResult) (full error) {
 	m, err := r.message()
 	if err != nil {
 		done("", err)
-		return
+		return nil
 	}
 	m.To = to.Destination
 	m.Mandatory = to.Adopted
 	m.Repeated = r.Try > 1 && marksRepeats(r, to)
 	r.service.Broker.Commit(broker.Batch{Sends: []*broker.Message{m}, Record: r.record}, func(err error) {
-		if !retry || !errors.Is(err, broker.ErrNoAddress) {
+		if err != nil && r.mayWait() && backpressure.CanWait(err) {
+			r.full = err // a local queue refuses before Commit returns
+		} else if !retry || !errors.Is(err, broker.ErrNoAddress) {
 			done(m.To.String(), err)
 		} else if again, err := r.resolve(r.At, destinations.Send); err != nil {
 			done("", err)
-		} else {
-			r.put(again, false, done)
+		} else if full := r.put(again, false, done); full != nil {
+			r.full = full
 		}
 	})
+	if r.full != nil {
+		full, r.full = r.full, nil
+	}
+	return full
 }
 
 func (r *request) message() (*broker.Message, error) {
@@ -133,6 +135,9 @@ func (r *request) message() (*broker.Message, error) {
 	m.Origin = r.runtime.String()
 	m.TraceState = r.traceState
 	m.Expires = nativewire.Expiry(r.TTL)
+	if !r.heldAt.IsZero() && !m.Expires.IsZero() {
+		m.Expires = m.Expires.Add(-time.Since(r.heldAt))
+	}
 	m.DeliverAt = broker.DeliveryTime(r.Delay)
 	return m, nil
 }

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hyroute/hyroute/internal/positions"
 	"github.com/hyroute/hyroute/internal/sendbatch"
@@ -15,6 +16,7 @@ import (
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/drops"
 	"github.com/hyroute/hyroute/node/internal/audit"
 	"github.com/hyroute/hyroute/node/internal/paging"
 	"github.com/hyroute/hyroute/node/internal/serial"
@@ -43,6 +45,7 @@ type Service struct {
 	Logger   *slog.Logger
 	Auth     *auth.Authenticator
 	Budget   *budget.Budget // for waiting requests and deliveries in transit; may be nil
+	Drops    *drops.Counter // may be nil
 	Sessions Sessions       // nil if no MQTT server uses the Broker
 	Topics   topics.Source  // nil if no subscription gets positions
 
@@ -51,6 +54,7 @@ type Service struct {
 	listings  paging.Cache
 
 	tasks    serial.Queues // one for each client, and one more for each peer node that it uses
+	waiting  waitingLines
 	sends    deduplicator
 	lostJobs lostJobs
 	ids      *requestIDs // nil on a node without a journal
@@ -102,7 +106,7 @@ func (s *Service) Handle(from string, value []byte, reply func(code uint64, answ
 	// JSON may escape the reason, and a delivery's number has up to 16 digits.
 	usualSize := requestOverhead + 6*min(len(r.Reason), broker.MaxReason) + 17*min(len(r.Running), maxWindow)
 	if r.releases() && r.size <= usualSize {
-		s.schedule(runtime, r.serve) // never refused, or the client would hold its messages forever
+		s.schedule(runtime, r.serveInTurn) // never refused, or the client would hold its messages forever
 	} else if err := r.enqueue(runtime.String(), r.serve); err != nil {
 		r.refuse(err)
 	}
@@ -111,6 +115,7 @@ func (s *Service) Handle(from string, value []byte, reply func(code uint64, answ
 func (s *Service) initialize() {
 	s.ids = recoverRequestIDs(s.Broker.Local().Admission())
 	s.listings.Budget = s.Budget
+	s.waiting.budget = s.Budget
 }
 
 // request is a client's request while it is being served.
@@ -121,6 +126,9 @@ type request struct {
 	// Try is 1 for a send, and 2 for one that may have arrived before. Peer nodes, the HTTP API and sends that
 	// were stored before release 0.9.0 leave it out.
 	Try int `json:"try"`
+	// Wait is how many ms a send may wait for a rate limit or for room. Reply marks the answer to a request.
+	Wait  int64 `json:"wait"`
+	Reply bool  `json:"reply"`
 
 	service *Service
 	runtime address.Address
@@ -131,6 +139,11 @@ type request struct {
 	reply   func(code uint64, answer message.DestinationAnswer)
 
 	traceState string // see broker.Message; only of BeginSendAs
+
+	// Of a send that waits.
+	heldAt   time.Time
+	patience time.Duration // from heldAt
+	full     error         // see put
 }
 
 // decode parses the request, and maps the extended operations to the plain ones. A plain send or consume ignores the

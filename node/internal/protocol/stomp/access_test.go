@@ -99,7 +99,6 @@ func TestRefusalsNameTheLimit(t *testing.T) {
 	flood := begin + strings.Repeat(send, 2000)
 	for _, row := range []struct{ limits, frames, message, text string }{
 		{"perUser: {subscriptions: 1}", fmt.Sprintf(subscribe+subscribe, 1, 2), "RESOURCE", "perUser.subscriptions"},
-		{"perConnection: {bytesPerSecond: 1kB}", flood, "RESOURCE", "perConnection.bytesPerSecond"},
 		{"memory: 16MiB", flood, "RESOURCE", "memory"},
 		{"transactionSize: 1MiB", flood, "TRANSACTION", "transactionSize"},
 		{"messageSize: 4KiB", flood, "MALFORMED", "messageSize"},

@@ -133,7 +133,10 @@ func (c *connection) send(f *Frame) error {
 	for _, h := range f.Headers {
 		size += len(h.Key) + len(h.Value)
 	}
-	if err := cmp.Or(c.server.checkHeaders(f), c.login.Allow(size)); err != nil {
+	if err := c.server.checkHeaders(f); err != nil {
+		return err
+	}
+	if err := c.source.Pace(c.login, size, nil); err != nil {
 		return err
 	}
 	r, err := c.target(f)

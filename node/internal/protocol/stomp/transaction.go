@@ -3,7 +3,6 @@ package stomp
 import (
 	"cmp"
 	"errors"
-	"time"
 
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
@@ -113,12 +112,7 @@ func (c *connection) commit(t *transaction) error {
 // without disconnecting, so deliver waits for room in a full queue. user is the user for whom the destinations were
 // resolved.
 func (c *connection) deliver(all []sending, settlements []broker.Settlement, user *destinations.User) error {
-	err := broker.Patiently(cmp.Or(c.server.Patience, 10*time.Second), c.source.KeepOpen, func() error {
-		if err := c.source.Denied(); err != nil {
-			return err
-		}
-		return c.try(all, settlements, user != c.login.User())
-	})
+	err := c.source.Retry(c.server.Patience, func() error { return c.try(all, settlements, user != c.login.User()) })
 	if err != nil {
 		return cmp.Or(c.source.Cause(), err)
 	}

@@ -118,6 +118,7 @@ export class DestinationService implements Layer {
       contentType,
       text: form === formText || form === formJson,
       ttl,
+      reply: message.role === "reply" || undefined,
     };
     const quick = isQuickReply(at, message);
     const post = (body: Uint8Array): void => {
@@ -149,13 +150,13 @@ export class DestinationService implements Layer {
 
   /**
    * Waits for a reply that was sent, unless it is small and needs no permission: the job's acknowledgement then follows
-   * it, so the handler may go on. It is no error if the caller's temporary queue is gone or full.
+   * it, so the handler may go on. It is no error if the caller's temporary queue is gone.
    */
   async awaitReply(replyTo: string, message: Outgoing): Promise<void> {
     const { result } = message;
     if (!replyTo.startsWith("temp-")) return result.promise;
     const sent = result.promise.catch((error: HyrouteError) => {
-      if (error.reason !== "not-found" && error.reason !== "queue-full") throw error;
+      if (error.reason !== "not-found") throw error;
     });
     if (!isQuickReply(replyTo, message) || !this.#port.node().connected) return sent;
     sent.catch((cause) =>
@@ -290,13 +291,18 @@ export class DestinationService implements Layer {
     for (const consumer of this.#consumers) consumer.stop();
   }
 
+  /** The ms for which the node may hold a send at a rate limit or a full queue. */
+  #timeLeft({ due }: Outgoing): number {
+    return Math.max(1, Math.floor(due - this.#port.now()));
+  }
+
   // It takes no place among the sends, which may wait or use another lane, where the acknowledgement would overtake it.
   #postReply(at: string, head: Head, body: Uint8Array, message: Outgoing): Promise<unknown> {
     const { due, signal } = message;
     const id = crypto.getRandomValues(new Uint32Array(3)).join(".");
     const encode = (): Uint8Array => {
       message.posted = true;
-      return concat([line({ ...head, id }), body]);
+      return concat([line({ ...head, id, wait: this.#timeLeft(message) }), body]);
     };
     return this.#requests.repeat(at, { due, signal, encode });
   }
@@ -306,10 +312,10 @@ export class DestinationService implements Layer {
     const place = this.#sends.add();
     const encode = (maybe: boolean): Uint8Array => {
       message.posted = true;
-      if (message.role === "request")
-        head.ttl = Math.min(message.ttl || Infinity, Math.max(1, Math.floor(due - this.#port.now())));
+      const wait = this.#timeLeft(message);
+      if (message.role === "request") head.ttl = Math.min(message.ttl || Infinity, wait);
       // The ID lets the node recognise a retry.
-      return concat([line({ ...head, id: place.id, afterId: place.previous?.id, try: maybe ? 2 : 1 }), body]);
+      return concat([line({ ...head, id: place.id, afterId: place.previous?.id, try: maybe ? 2 : 1, wait }), body]);
     };
     const pause = (): Promise<void> => this.#sends.turn(place);
     try {

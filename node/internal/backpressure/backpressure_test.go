@@ -1,4 +1,4 @@
-package broker
+package backpressure
 
 import (
 	"sync"
@@ -6,16 +6,40 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// Who waits for room is not woken for each message that leaves, whoever else waits: thousands of senders would keep the node busy with being refused.
+var patient = Sender{Patience: Patience, Present: func() bool { return true }}
+
+type worker struct {
+	broker.Consumer
+	latest *broker.Delivery
+}
+
+func (w *worker) Deliver(d *broker.Delivery) { w.latest = d }
+
+func (w *worker) takeOne() {
+	w.Grant(1)
+	w.latest.Accept()
+}
+
+func consume(t *testing.T, q broker.Queue) *worker {
+	w := &worker{}
+	var err error
+	if w.Consumer, err = q.Consume(w, broker.ConsumerOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	return w
+}
+
+// Waiting senders are not woken for each message that leaves, or thousands would keep the node busy with refusals.
 func TestManyWaitForRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &Memory{}
+		b := &broker.Memory{}
 		d := address.Destination{Routing: address.Anycast, Name: "q"}
 		const most, senders = 800, 400
-		if err := b.Create(Address{Destination: d, Settings: Settings{Messages: most}}); err != nil {
+		if err := b.Create(broker.Address{Destination: d, Settings: broker.Settings{Messages: most}}); err != nil {
 			t.Fatal(err)
 		}
 		var lock sync.Mutex
@@ -24,12 +48,12 @@ func TestManyWaitForRoom(t *testing.T) {
 			lock.Lock()
 			defer lock.Unlock()
 			tried++
-			return b.Send(d, &Message{To: d, QoS: 1})
+			return b.Send(d, &broker.Message{To: d, QoS: 1})
 		}
 		var crowd sync.WaitGroup
 		for range most + senders {
 			crowd.Go(func() {
-				if err := Patiently(10*time.Second, func() bool { return true }, send); err != nil {
+				if err := patient.Retry(send); err != nil {
 					t.Error(err)
 				}
 			})
@@ -39,11 +63,10 @@ func TestManyWaitForRoom(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w := employ(t, q, 0)
+		w := consume(t, q)
 		for range senders {
 			synctest.Wait()
-			w.Grant(1)
-			w.has[len(w.has)-1].Accept()
+			w.takeOne()
 		}
 		start := time.Now()
 		crowd.Wait() // who is not told looks now and then
@@ -56,16 +79,17 @@ func TestManyWaitForRoom(t *testing.T) {
 // Where many wait and few leave, nobody is refused for as long as some do.
 func TestFewLeave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &Memory{}
+		b := &broker.Memory{}
 		d := address.Destination{Routing: address.Anycast, Name: "q"}
 		const most = 80
-		if err := b.Create(Address{Destination: d, Settings: Settings{Messages: most}}); err != nil {
+		if err := b.Create(broker.Address{Destination: d, Settings: broker.Settings{Messages: most}}); err != nil {
 			t.Fatal(err)
 		}
 		var crowd sync.WaitGroup
 		for range 2 * most {
 			crowd.Go(func() {
-				if err := Patiently(10*time.Second, func() bool { return true }, func() error { return b.Send(d, &Message{To: d, QoS: 1}) }); err != nil {
+				send := func() error { return b.Send(d, &broker.Message{To: d, QoS: 1}) }
+				if err := patient.Retry(send); err != nil {
 					t.Error(err)
 				}
 			})
@@ -74,11 +98,10 @@ func TestFewLeave(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w := employ(t, q, 0)
+		w := consume(t, q)
 		for range most {
 			time.Sleep(5 * time.Second)
-			w.Grant(1)
-			w.has[len(w.has)-1].Accept()
+			w.takeOne()
 		}
 		crowd.Wait()
 	})
