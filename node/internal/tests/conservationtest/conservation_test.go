@@ -9,7 +9,8 @@
 // On a small disk that is kept full, they add wills, sessions, retained messages, logs of rooms and idempotency keys.
 // The room of deleted logs must come back, on such a disk and under a quota.
 //
-// The model of jobs runs in virtual time, with deploys, crashing jobs, blocked workers and a failing dependency.
+// The model of jobs runs in virtual time, with deploys, crashing jobs, blocked workers and a failing dependency. So
+// does that of busy receivers, with rate limits, full queues, a webhook at its limit, and callers on slow links.
 package conservationtest
 
 import (
