@@ -2,6 +2,7 @@ package host_test
 
 import (
 	"bytes"
+	"regexp"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,16 +17,18 @@ func TestQueueSendIsRepeatedWhenItsReplyIsLost(t *testing.T) {
 		checkLostReply(t, host.Recheck, 2502*time.Millisecond) // a probe after 2 s and two round trips, and a pause
 	})
 	t.Run("without one", func(t *testing.T) {
-		checkLostReply(t, func(*host.Runtime) {}, 15518*time.Millisecond) // a held ack, the wait for an answer, a pause
+		checkLostReply(t, func(*host.Runtime) {}, 20520*time.Millisecond) // a probe after 20 s, and a pause
 	})
 }
+
+var timeLeft = regexp.MustCompile(`"wait":\d+`)
 
 func checkLostReply(t *testing.T, afterLoss func(*host.Runtime), want time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
 		connect := host.StartMemoryNode(t)
 		service, requests := connect(t, host.Options{Name: "destinations"}), make(chan []byte, 100)
 		service.Listen(func(m *host.Message) {
-			if requests <- bytes.Clone(m.Bytes()); len(requests) > 1 {
+			if requests <- timeLeft.ReplaceAll(m.Bytes(), nil); len(requests) > 1 {
 				m.ReplyCode(200, message.DestinationAnswer{})
 			}
 		})

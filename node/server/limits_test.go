@@ -37,23 +37,19 @@ func TestSubscriptionLimits(t *testing.T) {
 }
 
 func TestRateLimitCoversMessagesAndFrames(t *testing.T) {
-	n := start(t, withTokens+"limits: {perUser: {bytesPerSecond: 10}}")
+	n := start(t, withTokens+"limits: {perUser: {bytesPerSecond: 1}}")
 	alice, bob := n.open(token("alice", nil)), n.open(token("bob", nil))
-	alice.relay(bob, strings.Repeat("x", 10_000)) // uses up a quarter of an hour
+	alice.relay(bob, strings.Repeat("x", 10_000)) // for hours, only messages of one byte pass
 	contains(t, alice.ask("update", bob.url, fields{}), "limits.perUser.bytesPerSecond")
 	alice.relay(bob, "more")
 	contains(t, alice.next(), "limits.perUser.bytesPerSecond")
 	contains(t, alice.next(), "\x03\x01\x04more")
 	bob.send(fields{"type": "update", "from": bob.url, "to": alice.url})
 	contains(t, alice.next(), `"user":"bob"`)
-
-	c := n.login("stomp", "", token("alice", nil))
-	fmt.Fprint(c.conn, "SEND\ndestination:/queue/jobs.a\n\nx\x00")
-	contains(t, c.next(), "limits.perUser.bytesPerSecond")
 }
 
 func TestEncryptedAcknowledgementsPassARateLimit(t *testing.T) {
-	n := start(t, withTokens+"limits: {perUser: {bytesPerSecond: 10}}")
+	n := start(t, withTokens+"limits: {perUser: {bytesPerSecond: 1}}")
 	alice, bob := n.open(token("alice", nil)), n.open(token("bob", nil))
 	alice.relay(bob, strings.Repeat("x", 10_000))
 	head := must((&frame.Header{Tag: 1}).Append(nil))

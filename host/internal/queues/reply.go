@@ -43,7 +43,7 @@ func (cl *Client) postReply(ctx context.Context, r request, body []byte) error {
 		return &layer.Error{Code: layer.Closed, To: r.At}
 	}
 	ctx, cancel := cl.port.WithDeadline(ctx)
-	r.Wait = waitOf(ctx, r.DestinationRequest)
+	r.Wait = cl.waitOf(ctx, r.DestinationRequest)
 	wait := cl.port.Request(ctx, cl.encode(r, body))
 	go func() {
 		defer cancel()

@@ -277,6 +277,8 @@ func (*faultyNode) WithDeadline(ctx context.Context) (context.Context, context.C
 	return context.WithTimeout(ctx, layer.DefaultTimeout)
 }
 
+func (*faultyNode) Until(deadline time.Time) time.Duration { return time.Until(deadline) }
+
 func (*faultyNode) After(delay time.Duration, callback func()) (stop func()) {
 	timer := time.AfterFunc(delay, callback)
 	return func() { timer.Stop() }

@@ -166,6 +166,9 @@ func (p *Port) WithDeadline(ctx context.Context) (context.Context, context.Cance
 	return context.WithTimeout(ctx, layer.DefaultTimeout)
 }
 
+// Until is time.Until.
+func (*Port) Until(deadline time.Time) time.Duration { return time.Until(deadline) }
+
 // After sets a timer in virtual time.
 func (p *Port) After(delay time.Duration, callback func()) (stop func()) {
 	timer := time.AfterFunc(delay, func() {

@@ -1,6 +1,8 @@
 package httpapi_test
 
 import (
+	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"path"
@@ -12,7 +14,6 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/hyroute/hyroute/host"
-	"github.com/hyroute/hyroute/internal/testbed/testclient"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/server"
@@ -120,14 +121,20 @@ func TestMessagingRulesApply(t *testing.T) {
 func TestRatesAreSharedWithTheUsersOtherClients(t *testing.T) {
 	t.Parallel()
 	settings := withLogins()
-	settings.Limits.PerUser.BytesPerSecond = 10
-	s := start(t, server.Config{Settings: settings})
-	c := testclient.ConnectNative(testclient.Login{Node: s, Token: token("backend", allRights)})
-	defer c.Drop()
-	must(0, c.Send(testclient.Message{To: "queue:///a", Body: string(make([]byte, 10_000))}))
+	settings.Limits.PerUser.MessagesPerSecond = 1
+	s := start(t, server.Config{Settings: settings, STOMP: "127.0.0.1:0"})
+	// Each of these senders reserves a turn, so together they use up the user's rate for minutes.
+	const senders = 200
+	for range senders {
+		conn := must(net.Dial("tcp", s.Addr(server.STOMP).String()))
+		defer conn.Close()
+		fmt.Fprintf(conn, "CONNECT\naccept-version:1.2\npasscode:%s\n\n\x00SEND\ndestination:a\n\n\x00",
+			token("backend", allRights))
+		must(conn.Read(make([]byte, 1)))
+	}
 	s = s.with(token("backend", allRights, userRights))
 	for _, line := range allCalls {
-		s.call(line, "x").is(429, `"reason":"rate-limit"`, "limits.perUser.bytesPerSecond")
+		s.call(line, "x").is(429, `"reason":"rate-limit"`, "limits.perUser.messagesPerSecond")
 	}
 	s.with(token("other", allRights)).call("POST queues/a", "x").is(200)
 }

@@ -64,8 +64,8 @@ func (r *run) settings() (yaml string) {
 	for _, p := range r.pools() {
 		entry := fmt.Sprintf("match: %s, maxMessages: %d, maxDeliveryAttempts: %d, deadLetter: 'queue:///%s'",
 			cmp.Or(p.topic, p.name), p.limit, p.attempts, r.dead)
-		if p.refuses {
-			entry += ", whenFull: refuse"
+		if !p.refuses {
+			entry += ", whenFull: drop"
 		}
 		if !strings.Contains(yaml, entry) {
 			yaml += "  - {" + entry + ", redeliveryDelay: 0s}\n"

@@ -113,7 +113,7 @@ func (r *run) sendSome() {
 	}
 	mayBeFull := r.mayRefuse(to, count)
 	if mayBeFull { // the others would wait ten seconds for room
-		protocol = pick(r, testclient.Native, testclient.MQTT)
+		protocol = testclient.Native
 	}
 	c := r.connect(protocol, testclient.Login{})
 	defer c.Close()

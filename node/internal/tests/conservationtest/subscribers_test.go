@@ -59,8 +59,8 @@ func TestSubscribersGetAllOrAreTold(t *testing.T) {
 func startPeers(t *testing.T, size int, random *rand.Rand) (d domain, peerURL string) {
 	listen := ports.Reserve(t, 1)[0]
 	peerURL = "ws://" + listen + "/ws"
-	config := fmt.Sprintf("{addressSettings: [{match: '#', maxMessages: %d}], peers: {peer.localhost: {url: %q}}}",
-		subscriptionLimit, peerURL)
+	config := fmt.Sprintf("{addressSettings: [{match: '#', maxMessages: %d, whenFull: drop}], "+
+		"peers: {peer.localhost: {url: %q}}}", subscriptionLimit, peerURL)
 	isFirst := true // the publisher and the peer use it, and need a current node
 	d = startDomain(t, size, config, func(n *testbed.Node) {
 		n.Args[slices.Index(n.Args, "--listen")+1] = ports.Reserve(t, 1)[0]

@@ -20,7 +20,7 @@ func TestMissedComesAtItsPlace(t *testing.T) {
 		t.Run(fmt.Sprint(later), func(t *testing.T) {
 			eachKind(t, func(t *testing.T, kind consumerKind) {
 				file := filepath.Join(t.TempDir(), "node.yaml")
-				config := fmt.Appendf(nil, "addressSettings: [{match: news, maxMessages: %d}]", limit)
+				config := fmt.Appendf(nil, "addressSettings: [{match: news, maxMessages: %d, whenFull: drop}]", limit)
 				testbed.Check(t, os.WriteFile(file, config, 0o600))
 				node := bubble.Start(t, server.Config{ConfigFile: file})
 				backend := node.Connect(host.Options{})

@@ -1,6 +1,7 @@
 package spreadtest
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -110,7 +111,9 @@ func fillSubscription(s *site) {
 	s.awaitConsumers(1, 0)
 	accepted := 0
 	for ; accepted < 10; accepted++ {
-		err = s.backend.Topic("strict.a").Publish(s.Context(), fmt.Sprint(accepted))
+		ctx, cancel := context.WithTimeout(s.Context(), 5*time.Second) // the publisher waits for room that long
+		err = s.backend.Topic("strict.a").Publish(ctx, fmt.Sprint(accepted))
+		cancel()
 		if err != nil {
 			break
 		}
