@@ -32,7 +32,10 @@ type runtimeHost struct {
 	wake   Instant
 	left   bool
 	slow   bool // connected, but its frames are lost
+	busy   bool // its listeners finish nothing
 	taken  int
+
+	unfinished []Event // what a busy runtime has yet to report
 }
 
 func newBackend(t *testing.T, c Config) *backend {
@@ -151,7 +154,11 @@ func (b *backend) carryOut(h *runtimeHost, effect Effect) {
 		b.forward(h, f)
 	case *Deliver:
 		h.taken++
-		b.answer(h, &DeliveryTaken{Delivery: f.Delivery})
+		if h.busy {
+			h.unfinished = append(h.unfinished, &DeliveryTaken{Delivery: f.Delivery})
+		} else {
+			b.answer(h, &DeliveryTaken{Delivery: f.Delivery})
+		}
 	case *RegisterEndpoint:
 		b.owners[f.Address] = h.url
 		b.answer(h, &RegistryAnswered{Job: f.Job, Code: codeOK})

@@ -30,7 +30,7 @@ func (g *restartGrace) restarted(previous *resolver.Resolver) {
 	g.timer = timer{id: g.ids.nextObject()}
 	g.expected = previous.Listening()
 	g.until = g.now + g.numbers.Return
-	g.held = nil
+	g.held = arrivalQueue{}
 }
 
 // hold queues a message if the grace period is running and a listener for the message is expected. It reports whether

@@ -29,6 +29,8 @@ type prompt struct {
 	outgoing sendQueue
 	incoming arrivalQueue
 	plain    []JSONReceived
+
+	plainChanges snapshot.Sublist
 }
 
 // replace installs new rules and re-evaluates the held messages. If the rules are invalid, the previous rules stay in
@@ -86,7 +88,7 @@ func (g *policyGate) askIncoming(from, to, peer address.Address) *prompt {
 		if p.about == about {
 			return p
 		}
-		if p.about.From.Entity() == sender || len(p.incoming) > 0 && p.incoming[0].Peer == peer {
+		if p.about.From.Entity() == sender || len(p.incoming.list()) > 0 && p.incoming.list()[0].Peer == peer {
 			open++
 		}
 	}
@@ -182,8 +184,9 @@ func (g *policyGate) dropSession(id uint64) {
 func (g *policyGate) restarted() {
 	g.rules = ""
 	for _, p := range g.prompts {
-		p.incoming = nil
+		p.incoming = arrivalQueue{}
 		p.plain = nil
+		p.plainChanges = snapshot.Sublist{}
 		g.timers.set(p, max(g.now, 1))
 	}
 }
@@ -210,7 +213,7 @@ func (g *policyGate) snapshot(c *snapshot.Codec, o *outbox) {
 		c.Uint64(&p.due)
 		p.outgoing.snapshot(c, o, p)
 		p.incoming.snapshot(c)
-		snapshot.Slice(c, &p.plain, func(ev *JSONReceived) {
+		snapshot.LongSlice(c, &p.plainChanges, &p.plain, func(ev *JSONReceived) {
 			ev.From, ev.To = p.about.From, p.about.To
 			snapshotNumbers(c, &ev.JSON, &ev.Stub)
 			snapshotUser(c, &ev.User)
@@ -240,7 +243,7 @@ func (p *prompt) end() {
 		}
 	}
 	p.stopTimer()
-	for _, a := range p.incoming {
+	for _, a := range p.incoming.list() {
 		g.inbox.resume(a)
 	}
 	for i := range p.plain {

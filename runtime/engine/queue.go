@@ -10,6 +10,7 @@ type sendQueue struct {
 	messages []*message
 	bytes    int
 	quota    quota
+	changes  snapshot.Sublist
 }
 
 func (q *sendQueue) empty() bool { return len(q.messages) == 0 }
@@ -33,6 +34,7 @@ func (q *sendQueue) add(m *message) {
 	for i > 0 && q.messages[i-1].id > m.id {
 		i--
 	}
+	q.changes.Remove(i, len(q.messages)) // they count as appended after m
 	q.messages = append(q.messages, nil)
 	copy(q.messages[i+1:], q.messages[i:])
 	q.messages[i] = m
@@ -47,6 +49,7 @@ func (q *sendQueue) remove(m *message) {
 		}
 		q.bytes -= m.size
 		q.quota.count(m, -1)
+		q.changes.Remove(i, i+1)
 		if i == 0 { // the usual case: the oldest expires first
 			q.messages = q.messages[1:]
 		} else {
@@ -77,7 +80,7 @@ func (q *sendQueue) appendFor(list []*message, entity address.Address) []*messag
 
 func (q *sendQueue) snapshot(c *snapshot.Codec, o *outbox, h holder) {
 	messages := q.messages
-	snapshot.Slice(c, &messages, func(m **message) {
+	snapshot.LongSlice(c, &q.changes, &messages, func(m **message) {
 		o.snapshotRef(c, m)
 		if *m == nil {
 			c.Fail(errReference)
@@ -89,36 +92,46 @@ func (q *sendQueue) snapshot(c *snapshot.Codec, o *outbox, h holder) {
 }
 
 // arrivalQueue holds incoming session messages that cannot be delivered yet. Session windows bound its size.
-type arrivalQueue []*arrival
+type arrivalQueue struct {
+	arrivals []*arrival
+	changes  snapshot.Sublist
+}
+
+func (q *arrivalQueue) list() []*arrival { return q.arrivals }
 
 // add appends a copy of a, because the inbox reuses the original.
 func (q *arrivalQueue) add(a *arrival) {
 	kept := *a
-	*q = append(*q, &kept)
+	q.arrivals = append(q.arrivals, &kept)
 }
 
 // take empties the queue and returns its messages.
-func (q *arrivalQueue) take() (all arrivalQueue) {
-	all = *q
-	*q = nil
+func (q *arrivalQueue) take() []*arrival {
+	all := q.arrivals
+	*q = arrivalQueue{}
 	return all
 }
 
 // dropSession removes the messages of one session and has the host free their chunks.
 func (q *arrivalQueue) dropSession(v *env, id uint64) {
-	kept := (*q)[:0]
-	for _, a := range *q {
+	kept := q.arrivals[:0]
+	for _, a := range q.arrivals {
 		if a.Receipt.Session == id {
 			v.emit(&Drop{Session: id, First: a.First, Last: a.Last})
+			q.changes.Remove(len(kept), len(kept)+1)
 		} else {
 			kept = append(kept, a)
 		}
 	}
-	*q = kept
+	q.arrivals = kept
 }
 
 func (q *arrivalQueue) snapshot(c *snapshot.Codec) {
-	*q = snapshotEach(c, *q, func(a *arrival) {
+	snapshot.LongSlice(c, &q.changes, &q.arrivals, func(element **arrival) {
+		if c.Reading() {
+			*element = new(arrival)
+		}
+		a := *element
 		snapshotReceipt(c, &a.Receipt)
 		snapshotNumbers(c, &a.First, &a.Last)
 		snapshotAddresses(c, &a.Peer, &a.From, &a.To)

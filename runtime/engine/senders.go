@@ -133,7 +133,7 @@ func (t *senderTable) dropSession(id uint64) {
 	for _, c := range t.all() {
 		c.mark()
 		c.held.dropSession(t.env, id)
-		if len(c.held) == 0 {
+		if len(c.held.list()) == 0 {
 			c.end()
 			t.lookups.endIfIdle(c.name)
 		}
@@ -173,7 +173,7 @@ func (t *senderTable) snapshot(c *snapshot.Codec) {
 func (t *senderTable) readFormat7(c *snapshot.Codec) {
 	var held arrivalQueue
 	held.snapshot(c)
-	for _, a := range held {
+	for _, a := range held.list() {
 		t.hold(a)
 	}
 }

@@ -35,7 +35,7 @@ func (c *channelPath) updateState(v *env) (abandoned bool) {
 	pt := &c.path
 	for len(pt.pings) > 0 && v.now > pt.pings[0].at+n.Lease {
 		pt.streak = 0 // an answer would be too old to prove anything
-		pt.pings = pt.pings[1:]
+		pt.forgetPings(0, 1)
 	}
 	silent := pt.unanswered >= n.CondemnPings && v.now >= pt.silentSince+n.Condemn
 	switch {

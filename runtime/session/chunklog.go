@@ -3,6 +3,7 @@ package session
 import (
 	"github.com/hyroute/hyroute/runtime/frame"
 	"github.com/hyroute/hyroute/runtime/internal/order"
+	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
 // chunkLog holds the numbered chunks that the peer may need again.
@@ -13,6 +14,8 @@ type chunkLog struct {
 	sparse []numberedChunk // numbers up to floor, ascending
 	floor  uint64
 	dense  fifo[chunk] // every number above floor
+
+	sparseChanges snapshot.Sublist
 }
 
 type numberedChunk struct {
@@ -26,6 +29,16 @@ func (l *chunkLog) at(n uint64) *chunk {
 		return &l.dense.list()[n-l.floor-1]
 	}
 	return l.sparseAt(n)
+}
+
+// change is like at, and marks the chunk.
+func (l *chunkLog) change(n uint64) *chunk {
+	if n > l.floor {
+		l.dense.changes.Mark(int(n - l.floor - 1))
+	} else {
+		l.sparseChanges.Mark(l.above(n - 1))
+	}
+	return l.at(n)
 }
 
 func (l *chunkLog) sparseAt(n uint64) *chunk {
@@ -72,11 +85,14 @@ func (l *chunkLog) spans(base, next uint64) bool {
 // release forgets the numbers up to done.
 func (l *chunkLog) release(done uint64) {
 	if done < l.floor {
-		l.sparse = l.sparse[l.above(done):]
+		n := l.above(done)
+		l.sparseChanges.Remove(0, n)
+		l.sparse = l.sparse[n:]
 		return
 	}
 	l.dense.drop(int(done - l.floor))
 	l.sparse = nil
+	l.sparseChanges = snapshot.Sublist{}
 	l.floor = done
 }
 

@@ -50,6 +50,13 @@ func (v *env) id() uint64 {
 // schedules a peer needs no mark. Nor does code that gets the peer from peerIndex.findOrAdd, inOrder or behind.
 func (v *env) mark(p *peer) { v.changes.Mark(p.id, p) }
 
+// markSession is mark for one session. Flush marks the active sessions of each peer that it visits, and workList.touch
+// and peer.allSessions mark all of a peer's sessions.
+func (v *env) markSession(s *Session) {
+	v.mark(s.peer)
+	s.peer.sessionChanges.MarkKey(s.partKey)
+}
+
 // pooledActions holds pooled actions and the buffers that they refer to. All are valid until the next Advance.
 type pooledActions struct {
 	arrived  pool.Pool[*Arrived]

@@ -16,9 +16,10 @@ type flight struct {
 	confirmed    uint64      // clearedBytes, without the bytes given up as lost
 	since        uint64      // when the oldest bytes in flight were sent
 	frames       []sentFrame // oldest first
-	fast         bool        // see probed
-	parallel     bool        // the transport spreads large frames over several connections
-	trying       bool        // the transport is still testing whether more connections raise the rate
+	frameChanges snapshot.Sublist
+	fast         bool // see probed
+	parallel     bool // the transport spreads large frames over several connections
+	trying       bool // the transport is still testing whether more connections raise the rate
 
 	ackTime roundTrip // from sending a chunk to its acknowledgement
 	movedAt uint64    // when an arrival last advanced clearedBytes
@@ -108,6 +109,8 @@ func (f *flight) forget(session, number uint64) {
 	for _, m := range f.frames {
 		if m.session != session || m.number > number {
 			kept = append(kept, m)
+		} else {
+			f.frameChanges.Remove(len(kept), len(kept)+1)
 		}
 	}
 	f.frames = kept
@@ -117,6 +120,7 @@ func (f *flight) forget(session, number uint64) {
 func (f *flight) loseAll() {
 	f.clearedBytes = f.sentBytes
 	f.frames = f.frames[:0]
+	f.frameChanges = snapshot.Sublist{}
 }
 
 // timedOut is loseAll for a session's timeout, unless all bytes are recent. The lanes of a path time out one after
@@ -179,6 +183,7 @@ func (pt *path) confirmSeen(v *env, s *Session, number uint64) bool {
 		return false
 	}
 	m := f.frames[last]
+	f.frameChanges.Remove(0, last+1)
 	f.frames = f.frames[:copy(f.frames, f.frames[last+1:])]
 	f.confirmBytes(v, m.sentBytes, m.At)
 	if m.lazy() {
@@ -248,7 +253,7 @@ func (f *flight) snapshot(c *snapshot.Codec) {
 	for _, v := range []*uint64{&f.sentBytes, &f.clearedBytes, &f.Base, &f.RoundAt} {
 		c.Uint64(v)
 	}
-	snapshot.Slice(c, &f.frames, func(m *sentFrame) {
+	snapshot.LongSlice(c, &f.frameChanges, &f.frames, func(m *sentFrame) {
 		for _, v := range []*uint64{&m.session, &m.number, &m.sentBytes, &m.At} {
 			c.Uint64(v)
 		}

@@ -3,6 +3,7 @@ package session
 import (
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
+	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
 // flow is a pair of sender and receiver addresses.
@@ -16,6 +17,8 @@ type flowTable struct {
 	stale []uint64 // indexes that forget has freed
 	last  flow     // cache: the flow last found or defined
 	at    uint64   // the index of last
+
+	changes snapshot.Sublist // of byUse
 }
 
 func (f *flowTable) reset() { *f = flowTable{index: map[flow]uint64{}} }
@@ -27,12 +30,8 @@ func (f *flowTable) find(x flow) (uint64, bool) {
 	}
 	i, ok := f.index[x]
 	if ok && f.byUse[len(f.byUse)-1] != x {
-		for at, y := range f.byUse {
-			if x == y {
-				f.byUse = append(append(f.byUse[:at:at], f.byUse[at+1:]...), x)
-				break
-			}
-		}
+		f.unlist(x)
+		f.byUse = append(f.byUse, x)
 	}
 	if ok {
 		f.last = x
@@ -51,6 +50,7 @@ func (f *flowTable) define(x flow, limit int) uint64 {
 	case len(f.byUse) >= limit:
 		i = f.index[f.byUse[0]]
 		delete(f.index, f.byUse[0])
+		f.changes.Remove(0, 1)
 		f.byUse = f.byUse[1:]
 	}
 	f.index[x] = i
@@ -66,11 +66,17 @@ func (f *flowTable) forget(x flow) {
 	if _, ok := f.index[x]; ok {
 		f.stale = append(f.stale, f.index[x])
 		delete(f.index, x)
-		for at, y := range f.byUse {
-			if x == y {
-				f.byUse = append(f.byUse[:at:at], f.byUse[at+1:]...)
-				break
-			}
+		f.unlist(x)
+	}
+}
+
+// unlist removes a flow from byUse.
+func (f *flowTable) unlist(x flow) {
+	for at, y := range f.byUse {
+		if x == y {
+			f.changes.Remove(at, at+1)
+			f.byUse = append(f.byUse[:at], f.byUse[at+1:]...)
+			return
 		}
 	}
 }
@@ -79,6 +85,8 @@ func (f *flowTable) forget(x flow) {
 type incomingFlows struct {
 	byIndex []inflow
 	undo    []flowUndo // for the definitions above done
+
+	changes, undoChanges snapshot.Sublist
 }
 
 // inflow is a flow of the peer's stream. After a refusal with RefuseMoved, the flow refuses all messages until the peer
@@ -106,6 +114,7 @@ func (f *incomingFlows) define(n uint64, ch *frame.Chunk, most int) {
 		f.byIndex = append(f.byIndex, inflow{})
 	}
 	f.undo = append(f.undo, flowUndo{n, ch.Flow, f.byIndex[ch.Flow]})
+	f.changes.Mark(int(ch.Flow))
 	f.byIndex[ch.Flow] = inflow{flow: flow{from, to}, defined: err1 == nil && err2 == nil}
 }
 
@@ -120,9 +129,11 @@ func (f *incomingFlows) get(index uint64) *inflow {
 // markMoved marks as moved the flow that index stood for at chunk n. The index may have been redefined since.
 func (f *incomingFlows) markMoved(index, n uint64) {
 	in := f.get(index)
+	f.changes.MarkAll()
 	for i := range f.undo {
 		if d := &f.undo[i]; d.flow == index && d.number > n {
 			d.before.moved = true
+			f.undoChanges.Mark(i)
 			if d.before.flow != in.flow {
 				return
 			}
@@ -137,7 +148,9 @@ func (f *incomingFlows) rollBack(done uint64) {
 	for i := len(f.undo) - 1; i >= 0 && f.undo[i].number > done; i-- {
 		f.byIndex[f.undo[i].flow] = f.undo[i].before
 	}
+	f.changes.MarkAll()
 	f.undo = nil
+	f.undoChanges = snapshot.Sublist{}
 }
 
 // trim drops the undo records up to done, which no restore needs.
@@ -146,6 +159,7 @@ func (f *incomingFlows) trim(done uint64) {
 	for n < len(f.undo) && f.undo[n].number <= done {
 		n++
 	}
+	f.undoChanges.Remove(0, n)
 	f.undo = f.undo[n:]
 }
 
@@ -165,6 +179,8 @@ func (f *incomingFlows) compact(pending []pendingReceipt, flows int) {
 		if keptAfter[d.flow] != before {
 			keptAfter[d.flow] = before
 			kept = append(kept, d)
+		} else {
+			f.undoChanges.Remove(len(kept), len(kept)+1)
 		}
 	}
 	f.undo = kept

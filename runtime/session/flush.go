@@ -104,6 +104,7 @@ func (f *flusher) prepare(p *peer) {
 		p.checkLanePaths(f.env)
 	}
 	for _, s := range p.active() {
+		p.sessionChanges.MarkKey(s.partKey)
 		s.tx.choosePaths(f.env)
 	}
 }

@@ -39,7 +39,7 @@ func (w *sweeper) sweep() {
 			if s.longUnused(w.env) {
 				unused = append(unused, s)
 			} else if s.settled() && w.now >= s.lastUse+shrinkAfter {
-				w.mark(p)
+				w.markSession(s)
 				s.out.shrink(w.env)
 				s.dropPartial(w.env)
 			}

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/hyroute/hyroute/runtime/frame"
@@ -50,7 +51,11 @@ func TestRecordsHaveChangesThatNeedNoFlush(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newPair(t)
+			p.recorders[0] = recorder{table: p.sides[0], eachStep: true}
 			p.post(0, 1, 10)
+			for lane := range uint64(5) { // so that each session has its own part
+				p.postOn(fmt.Sprint(lane), 0, 10+lane, 10)
+			}
 			p.until(p.now + 10_000)
 			p.sides[0].Advance(p.now)
 			event(p, p.sides[0])

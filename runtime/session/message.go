@@ -27,12 +27,23 @@ type message struct {
 	begin    uint64 // number of the first chunk; 0: not numbered yet
 	end      uint64 // number of the last chunk; 0: not numbered yet
 	settled  bool
+	partKey  uint64 // see mark
+}
+
+// mark notes that the message may differ from the last record. Its session needs a mark too.
+func (m *message) mark() {
+	if m.end == 0 {
+		m.session.out.queue.changes.MarkKey(m.partKey)
+	} else {
+		m.session.out.outstanding.changes.MarkKey(m.partKey)
+	}
 }
 
 // settle emits the message's outcome, unless it has one already.
 func (m *message) settle(v *env, o Outcome, maybe bool) {
 	if !m.settled {
 		m.settled = true
+		m.mark()
 		if o == Expired {
 			o = m.session.peer.whyExpired()
 		}
@@ -59,7 +70,7 @@ func (m *message) expire(v *env) {
 	if m.settled || m.at > v.now {
 		return
 	}
-	v.mark(m.session.peer)
+	v.markSession(m.session)
 	slid := m.slide(v)
 	if slid {
 		return

@@ -183,7 +183,7 @@ func (e *modelEnd) run() {
 		}
 		if e.side == 0 { // these walks are too short for compaction to start by itself
 			for _, s := range e.table.sessions.byID.Values() {
-				e.table.mark(s.peer)
+				e.table.markSession(s)
 				s.out.chunks.compact(s.out.seen, 0)
 				s.in.flows.trim(s.in.done())
 				s.in.flows.compact(s.in.pending.list(), 0)

@@ -215,10 +215,10 @@ func (w *lives) finish(t *testing.T, seed uint64) {
 			w.fail("side %d: %d bytes are still held", i, e.heldBytes())
 		}
 		for _, s := range inSessions(e.table) {
-			unsettled := s.long() || s.out.base != s.out.next-1 || len(s.in.restoredPending) > 0
+			unsettled := s.long() || s.out.base != s.out.next-1 || s.in.restoredPending.len() > 0
 			if w.err == "" && !over && s.out.next > 1 && unsettled {
 				w.fail("settles: side %d, lane %q: knows %v, base %d, next %d, remembers %d",
-					i, s.key.Lane, s.handshake.knows, s.out.base, s.out.next, len(s.in.restoredPending))
+					i, s.key.Lane, s.handshake.knows, s.out.base, s.out.next, s.in.restoredPending.len())
 			}
 		}
 	}

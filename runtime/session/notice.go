@@ -114,7 +114,7 @@ func (r *relayPath) markPresent() {
 // resend repeats at once the chunks and acknowledgements that were lost because an encryption key was missing.
 func (r *relayPath) resend(v *env) {
 	pt := &r.path
-	pt.pings = nil
+	pt.forgetPings(0, len(pt.pings))
 	r.pausedUntil = 0
 	pt.unanswered = 0
 	pt.silentSince = 0

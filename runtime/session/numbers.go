@@ -56,8 +56,8 @@ type Numbers struct {
 	Unindexed     int // sessions with one peer up to which each step visits them all; see laneIndex
 }
 
-// Compact suits a host that stores its state after most steps. A record has all sessions with each peer that has
-// changed, so Compact lowers the limits for one peer.
+// Compact suits a host that stores its state after most steps, and all of it now and then. It lowers the limits for one
+// peer.
 func (n *Numbers) Compact() {
 	n.PeerWindow = 4 << 20
 	n.PeerSessions = 2500

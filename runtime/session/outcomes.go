@@ -192,7 +192,7 @@ func (out *sendHalf) dropExpired(v *env) {
 // makeTombstones turns all chunks of m into tombstones, so that its content is no longer needed.
 func (out *sendHalf) makeTombstones(m *message) {
 	for n := max(m.begin, out.base+1); n < out.next; n++ {
-		c := out.chunks.at(n)
+		c := out.chunks.change(n)
 		if c.message != m {
 			break
 		}
@@ -211,6 +211,6 @@ func (out *sendHalf) makeTombstones(m *message) {
 func (out *sendHalf) erase(m *message) {
 	out.makeTombstones(m)
 	for i := max(m.begin, out.base+1); i <= m.end; i++ {
-		*out.chunks.at(i) = chunk{flags: tomb}
+		*out.chunks.change(i) = chunk{flags: tomb}
 	}
 }

@@ -1,5 +1,7 @@
 package session
 
+import "github.com/hyroute/hyroute/runtime/snapshot"
+
 // pathState is this side's view of a path's health (session.md 4.1).
 type pathState uint8
 
@@ -22,6 +24,7 @@ type path struct {
 
 	// PINGs.
 	pings       []ping // unanswered PINGs, oldest first
+	pingChanges snapshot.Sublist
 	nextPing    uint64 // earliest time of the next PING
 	pingWanted  bool   // send one PING even if there is no traffic
 	smallOK     bool   // a small PING was answered
@@ -77,7 +80,7 @@ func (pt *path) open() bool { return pt.channel != nil || pt.relay.socket.live }
 
 // wokenLate discards the unanswered PINGs after this runtime was suspended, and puts a good path into doubt.
 func (pt *path) wokenLate(v *env) {
-	pt.pings = nil
+	pt.forgetPings(0, len(pt.pings))
 	pt.unanswered = 0
 	pt.silentSince = 0
 	pt.nextPing = 0
@@ -155,7 +158,7 @@ func (pt *path) becomeGood(v *env, why string) {
 	pt.goodSince = v.now
 	pt.failuresCleared = pt.history().fails == 0
 	pt.peer.pathReason = why
-	for _, s := range pt.peer.sessions {
+	for _, s := range pt.peer.allSessions() {
 		s.tx.rewind(pt)
 	}
 }

@@ -36,7 +36,7 @@ func (pt *path) snapshot(c *snapshot.Codec, r *relayPath, ch *channelPath) {
 		&r.absent} {
 		c.Bool(v)
 	}
-	snapshot.Slice(c, &pt.pings, func(p *ping) {
+	snapshot.LongSlice(c, &pt.pingChanges, &pt.pings, func(p *ping) {
 		c.Uint32(&p.nonce)
 		c.Uint64(&p.at)
 		c.Bool(&p.large)

@@ -3,6 +3,7 @@ package session
 import (
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/frame"
+	"github.com/hyroute/hyroute/runtime/snapshot"
 )
 
 // peer is another runtime, with the paths to it and the sessions that share them.
@@ -12,6 +13,7 @@ type peer struct {
 	relays         []*relayPath   // the relay of the peer's own domain comes first, once it is known
 	channels       []*channelPath // oldest first
 	sessions       []*Session
+	sessionChanges snapshot.Sublist
 	lanes          *laneIndex // nil: all sessions are active
 	lastChunk      uint64     // when a chunk was last sent or received; see chunkMoved
 	hadChunks      bool       // lastChunk is set
@@ -32,6 +34,12 @@ type peer struct {
 	departedAt     uint64 // see departureQueue.note; 0: not set
 }
 
+// allSessions returns and marks the peer's sessions, for a change that also concerns the inactive ones.
+func (p *peer) allSessions() []*Session {
+	p.sessionChanges.MarkAll()
+	return p.sessions
+}
+
 // suspectStateLoss is called when one session finds that the peer has restarted and may have lost its state. The other
 // sessions switch to long frames and start a restart probe. The peer might not recognize their short frames, and its
 // answer would not identify the session.
@@ -39,7 +47,7 @@ type peer struct {
 // If that session had already suspected the restart, so had the others. Those that have been answered since then need
 // no second probe, which would delay them each time the new run first uses a lane.
 func (p *peer) suspectStateLoss(forgotten *Session, wasSuspected bool) {
-	for _, s := range p.sessions {
+	for _, s := range p.allSessions() {
 		if s != forgotten && s.handshake.pinc != 0 {
 			s.handshake.requireHello()
 			if s.unseen() {
@@ -89,7 +97,7 @@ func (p *peer) markPresent(v *env, why string) {
 	for _, r := range p.relays {
 		r.markPresent()
 	}
-	for _, s := range p.sessions {
+	for _, s := range p.allSessions() {
 		s.out.probe.resetTimer()
 	}
 }

@@ -68,7 +68,7 @@ func (in *receiveHalf) takeAll(v *env) {
 		in.dropOpen(v)
 		in.dropBuffer(v)
 		in.rseen = end
-		in.restoredPending = nil
+		in.restoredPending.set(nil)
 	}
 	list := in.pending.list()
 	for i := range list {
@@ -91,13 +91,14 @@ func (in *receiveHalf) settlePending(v *env, n int) {
 			kept++
 			continue
 		}
+		in.pending.changes.Remove(kept, kept+1)
 		in.pendingCost -= list[i].cost
 		if kept > 0 {
 			in.takenEnd = max(in.takenEnd, list[i].end)
 			in.reportBehind(kept - 1)
 		}
 	}
-	in.pending.cut(kept, n)
+	in.pending.closeGap(kept, n)
 	if kept > 0 && kept < n {
 		in.flows.trim(in.done())
 		in.flows.compact(in.pending.list(), v.numbers.Flows)

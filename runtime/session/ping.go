@@ -21,6 +21,16 @@ type ping struct {
 	since     uint64 // flight.since
 }
 
+// forgetPings removes the PINGs in [from, to).
+func (pt *path) forgetPings(from, to int) {
+	pt.pingChanges.Remove(from, to)
+	if from == 0 {
+		pt.pings = pt.pings[to:]
+	} else {
+		pt.pings = append(pt.pings[:from], pt.pings[to:]...)
+	}
+}
+
 // largeInFlight reports whether a large PING is unanswered.
 func (pt *path) largeInFlight() bool {
 	for _, p := range pt.pings {
@@ -82,7 +92,7 @@ func (pt *path) timedByPing(v *env, p ping) {
 // newPing records a PING on this path and returns its nonce. The caller sends the frame.
 func (pt *path) newPing(v *env, large bool) (nonce uint32) {
 	if pt.relay != nil && len(pt.pings) >= pt.relay.maxPings() {
-		pt.pings = pt.pings[1:]
+		pt.forgetPings(0, 1)
 	}
 	if pt.allAnswered() && v.now > pt.leaseStart+v.numbers.Ping {
 		pt.leaseStart = v.now - v.numbers.Ping // after a pause, allow as long for the answer as in steady traffic
@@ -109,9 +119,9 @@ func (pt *path) receivePong(v *env, nonce uint32) (answered ping, known bool) {
 			if i > 0 && pt.pings[i-1].sentBytes >= pt.relay.returned {
 				pt.relay.recoverLoss(v)
 			}
-			pt.pings = pt.pings[i+1:]
+			pt.forgetPings(0, i+1)
 		} else {
-			pt.pings = append(pt.pings[:i:i], pt.pings[i+1:]...)
+			pt.forgetPings(i, i+1)
 		}
 		pt.answered(v, p)
 		return p, true

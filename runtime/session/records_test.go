@@ -12,6 +12,8 @@ type recorder struct {
 	series  snapshot.Series
 	checker records.Checker
 	steps   int
+
+	eachStep bool // none is left out
 }
 
 func (r *recorder) Changes(buffer []byte, all bool) []byte {
@@ -38,7 +40,7 @@ func (r *recorder) due() bool {
 	if r.steps > earlySteps && !tier.IsLong() {
 		periods *= 8
 	}
-	return r.steps/periodSteps%periods == 0
+	return r.eachStep || r.steps/periodSteps%periods == 0
 }
 
 // check fails unless the table's records add up to its snapshot. Another table than the last one begins a new series.

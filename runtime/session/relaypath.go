@@ -30,7 +30,7 @@ func (r *relayPath) reopened(v *env) {
 	r.pausedUntil = 0
 	r.absent = false
 	r.encrypted = false
-	pt.pings = nil
+	pt.forgetPings(0, len(pt.pings))
 	pt.state = good
 	pt.leaseStart = v.now
 	pt.unanswered = 0
@@ -204,7 +204,7 @@ func (r *relayPath) answered(v *env, sent uint64) {
 // have lost those PINGs and the frames around them. That happens when the peer replaces a dead socket.
 func (r *relayPath) recoverLoss(v *env) {
 	r.path.flight.loseAll()
-	for _, s := range r.path.peer.sessions {
+	for _, s := range r.path.peer.allSessions() {
 		s.tx.lostBy(v, &r.path)
 	}
 }

@@ -13,6 +13,7 @@ func (p *peer) relayBy(v *env, socket *relay) *relayPath {
 	r := new(relayPath)
 	r.init(p, socket)
 	p.relays = append(p.relays, r)
+	p.sessionChanges.MarkAll() // sessions store the positions of their paths
 	for _, each := range p.relays {
 		each.renewLease(v) // health checks start with the second relay
 	}

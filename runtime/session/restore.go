@@ -73,7 +73,7 @@ func (s *Session) restoreSending(v *env) {
 
 // restored moves the receive half back to done. The host has lost the later chunks, and the peer resends them.
 func (in *receiveHalf) restored() {
-	in.restoredPending = append(in.pending.list(), in.restoredPending...)
+	in.restoredPending.set(append(in.pending.list(), in.restoredPending.list()...))
 	in.again = max(in.again, in.handedOver())
 	in.rseen = in.done()
 	in.pending = fifo[pendingReceipt]{}
@@ -88,9 +88,9 @@ func (in *receiveHalf) restored() {
 // recall removes and returns the entry that an earlier run had for the message in these chunks. Up to again, a
 // message without an entry was already taken or known to have expired, and must not be handed over.
 func (in *receiveHalf) recall(begin, end uint64) (o pendingReceipt, ok bool) {
-	for i, entry := range in.restoredPending {
+	for i, entry := range in.restoredPending.list() {
 		if entry.begin == begin && entry.end == end {
-			in.restoredPending = append(in.restoredPending[:i:i], in.restoredPending[i+1:]...)
+			in.restoredPending.remove(i)
 			return entry, true
 		}
 	}
@@ -100,16 +100,17 @@ func (in *receiveHalf) recall(begin, end uint64) (o pendingReceipt, ok bool) {
 // trimRestoredPending drops the entries of restoredPending whose chunks have arrived again without forming a message,
 // as tombstones do.
 func (in *receiveHalf) trimRestoredPending() {
-	for len(in.restoredPending) > 0 && in.restoredPending[0].end <= in.rseen {
-		in.restoredPending = in.restoredPending[1:]
+	for in.restoredPending.len() > 0 && in.restoredPending.list()[0].end <= in.rseen {
+		in.restoredPending.drop(1)
 	}
 }
 
 // handledEnd returns the highest number that was taken out of order, or that an earlier run took or refused.
 func (in *receiveHalf) handledEnd() uint64 {
-	for i := len(in.restoredPending) - 1; i >= 0; i-- {
-		if in.restoredPending[i].state != handed {
-			return max(in.restoredPending[i].end, in.takenEnd)
+	list := in.restoredPending.list()
+	for i := len(list) - 1; i >= 0; i-- {
+		if list[i].state != handed {
+			return max(list[i].end, in.takenEnd)
 		}
 	}
 	return in.takenEnd
@@ -119,7 +120,7 @@ func (in *receiveHalf) handledEnd() uint64 {
 // remember sending those chunks, and will reuse their numbers.
 func (in *receiveHalf) forgetFrom(fork uint64) {
 	in.again = min(in.again, fork-1)
-	for n := len(in.restoredPending); n > 0 && in.restoredPending[n-1].end >= fork; n-- {
-		in.restoredPending = in.restoredPending[:n-1]
+	for n := in.restoredPending.len(); n > 0 && in.restoredPending.list()[n-1].end >= fork; n-- {
+		in.restoredPending.remove(n - 1)
 	}
 }

@@ -157,6 +157,7 @@ func (m *message) stopSliding(v *env) {
 	if m.Sliding != 0 && !m.settled {
 		m.Sliding = 0
 		m.at = v.now
+		m.mark()
 		v.deadlines.add(m)
 	}
 }

@@ -8,6 +8,7 @@ type Session struct {
 	peer    *peer
 	key     Key
 	lastUse uint64
+	partKey uint64 // see env.markSession
 
 	handshake handshake
 	out       sendHalf
@@ -52,7 +53,7 @@ func (s *Session) idle() bool { return s.out.idle() && s.in.idle() }
 // settled reports whether every posted message has its outcome, and every received message is done. Unlike an idle
 // session, a settled one may still hold tombstones and incomplete incoming messages.
 func (s *Session) settled() bool {
-	return len(s.in.refusals) == 0 && s.in.pending.len() == 0 && !s.awaited()
+	return s.in.refusals.len() == 0 && s.in.pending.len() == 0 && !s.awaited()
 }
 
 // awaited reports whether the application waits for an outcome, or a listener has a message. A refusal that the peer

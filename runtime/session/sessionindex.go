@@ -65,6 +65,8 @@ func (x *sessionIndex) removeForgotten(p *peer) {
 	for _, s := range p.sessions {
 		if x.byID.Get(s.id) != nil {
 			kept = append(kept, s)
+		} else {
+			p.sessionChanges.Remove(len(kept), len(kept)+1)
 		}
 	}
 	x.server.count(p, -1)

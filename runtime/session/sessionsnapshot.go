@@ -7,6 +7,7 @@ import (
 
 // snapshotSession writes or reads a session. The stored order of the fields does not follow the parts.
 func (x *sessionIndex) snapshotSession(c *snapshot.Codec, s *Session) {
+	c.NoteKey(&s.partKey)
 	hs := &s.handshake
 	out := &s.out
 	in := &s.in
@@ -62,16 +63,14 @@ func (x *sessionIndex) snapshotSession(c *snapshot.Codec, s *Session) {
 		}
 	}
 	chunk := func(ch *chunk) { ch.snapshot(c, byID) }
-	chunks := out.chunks.dense.list()
-	snapshot.Slice(c, &chunks, chunk)
-	out.chunks.dense.set(chunks)
-	snapshot.Slice(c, &in.refusals, chunk)
+	out.chunks.dense.snapshot(c, chunk)
+	in.refusals.snapshot(c, chunk)
 	if c.Since(9) {
 		x.windows[sending].snapshot(c, s)
 		x.windows[receiving].snapshot(c, s)
 	}
 	if c.Since(8) {
-		snapshot.Slice(c, &out.chunks.sparse, func(k *numberedChunk) {
+		snapshot.LongSlice(c, &out.chunks.sparseChanges, &out.chunks.sparse, func(k *numberedChunk) {
 			c.Uint64(&k.number)
 			chunk(&k.chunk)
 		})
@@ -138,7 +137,7 @@ func (s *Session) consistent() bool {
 	for _, k := range out.chunks.sparse {
 		sparse = append(sparse, k.chunk)
 	}
-	for _, list := range [][]chunk{sparse, out.chunks.dense.list(), in.refusals} {
+	for _, list := range [][]chunk{sparse, out.chunks.dense.list(), in.refusals.list()} {
 		for i := range list {
 			d := list[i].describe()
 			h := frame.Header{First: 1, Chunks: []frame.Chunk{d}}
@@ -168,6 +167,7 @@ func (out *sendHalf) snapshotMessages(c *snapshot.Codec, v *env, s *Session) {
 			*m = &message{session: s}
 		}
 		x := *m
+		c.NoteKey(&x.partKey)
 		for _, field := range []*uint64{&x.Msg, &x.Deadline, &x.id} {
 			c.Uint64(field)
 		}
@@ -201,12 +201,8 @@ func (out *sendHalf) snapshotMessages(c *snapshot.Codec, v *env, s *Session) {
 			v.deadlines.add(x)
 		}
 	}
-	queue := out.queue.list()
-	outstanding := out.outstanding.list()
-	snapshot.Slice(c, &queue, each)
-	snapshot.Slice(c, &outstanding, each)
-	out.queue.set(queue)
-	out.outstanding.set(outstanding)
+	out.queue.snapshot(c, each)
+	out.outstanding.snapshot(c, each)
 	var part []*message
 	if out.part != nil {
 		part = []*message{out.part}
@@ -216,7 +212,7 @@ func (out *sendHalf) snapshotMessages(c *snapshot.Codec, v *env, s *Session) {
 		out.part = part[0]
 	}
 	if c.Reading() {
-		out.limits.recount(&v.numbers, outstanding, out.part, queue)
+		out.limits.recount(&v.numbers, out.outstanding.list(), out.part, out.queue.list())
 		out.chunks.floor = out.base
 	}
 }
@@ -261,7 +257,7 @@ func (f *flowTable) snapshot(c *snapshot.Codec) {
 	if c.Reading() {
 		f.reset()
 	}
-	snapshot.Slice(c, &f.byUse, func(x *flow) {
+	snapshot.LongSlice(c, &f.changes, &f.byUse, func(x *flow) {
 		index := f.index[*x]
 		c.Address(&x.from)
 		c.Address(&x.to)
@@ -357,13 +353,11 @@ func (in *receiveHalf) snapshot(c *snapshot.Codec, v *env) {
 		}
 		o.state = receiptState(state)
 	}
-	list := in.pending.list()
-	snapshot.Slice(c, &list, each)
-	in.pending.set(list)
-	snapshot.Slice(c, &in.restoredPending, each)
-	snapshot.Slice(c, &in.flows.byIndex, func(f *inflow) { f.snapshot(c) })
+	in.pending.snapshot(c, each)
+	in.restoredPending.snapshot(c, each)
+	snapshot.LongSlice(c, &in.flows.changes, &in.flows.byIndex, func(f *inflow) { f.snapshot(c) })
 	in.flows.trim(in.done())
-	snapshot.Slice(c, &in.flows.undo, func(d *flowUndo) {
+	snapshot.LongSlice(c, &in.flows.undoChanges, &in.flows.undo, func(d *flowUndo) {
 		c.Uint64(&d.number)
 		c.Uint64(&d.flow)
 		d.before.snapshot(c)

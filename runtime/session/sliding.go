@@ -11,6 +11,7 @@ func (out *sendHalf) noteSeen(now, from uint64) {
 	for n := max(from, out.base) + 1; n <= out.seen; n++ {
 		if m := out.chunks.at(n).message; m != nil {
 			m.seenAt = now
+			m.mark()
 		}
 	}
 }
@@ -70,6 +71,7 @@ func (m *message) slide(v *env) bool {
 		return false
 	}
 	m.at = at
+	m.mark()
 	v.deadlines.add(m)
 	return true
 }

@@ -108,7 +108,7 @@ func (t *Table) snapshotPeer(c *snapshot.Codec, p *peer) {
 		}
 		t.flusher.addWake(p)
 	}
-	snapshot.Slice(c, &p.sessions, func(s **Session) {
+	snapshot.LongSlice(c, &p.sessionChanges, &p.sessions, func(s **Session) {
 		if c.Reading() {
 			*s = &Session{peer: p}
 		}

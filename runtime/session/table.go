@@ -135,6 +135,7 @@ func (t *Table) peer(url address.Address, home uint64) *peer {
 	p := t.peers.findOrAdd(url)
 	r := p.relayBy(&t.env, t.relays.findOrAdd(home))
 	if p.relays[0] != r {
+		p.sessionChanges.MarkAll() // sessions store the positions of their paths
 		for i := len(p.relays) - 1; i > 0; i-- {
 			if p.relays[i] == r {
 				p.relays[i] = p.relays[i-1]

@@ -7,7 +7,7 @@ func (s *Session) hasChunkReady(v *env) bool {
 	if s.out.part != nil {
 		return s.out.roomToNumber(v)
 	}
-	return len(s.in.refusals) > 0 || s.in.reportsDue(v) || s.out.queue.len() > 0 && s.out.nextQueued(v) >= 0
+	return s.in.refusals.len() > 0 || s.in.reportsDue(v) || s.out.queue.len() > 0 && s.out.nextQueued(v) >= 0
 }
 
 // numberNext numbers a report of the receive half, or else a chunk of the send half, and reports whether it did. A
@@ -15,7 +15,7 @@ func (s *Session) hasChunkReady(v *env) bool {
 func (s *Session) numberNext(v *env, room, full int) bool {
 	switch {
 	case s.out.part != nil:
-	case len(s.in.refusals) > 0:
+	case s.in.refusals.len() > 0:
 		return s.in.numberRefusal(room, full)
 	case s.in.reportsDue(v):
 		numbered := s.in.numberReport(room)

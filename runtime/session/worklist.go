@@ -10,6 +10,7 @@ type workList struct {
 // touch schedules the peer for the next Flush, after an event that may concern all its sessions.
 func (w *workList) touch(p *peer) {
 	p.lanes = nil
+	p.sessionChanges.MarkAll()
 	w.schedule(p)
 }
 

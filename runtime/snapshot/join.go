@@ -110,9 +110,28 @@ func (p *Parts) Join() []byte {
 		a, b := places[i], places[j]
 		return a.section < b.section || a.section == b.section && a.key < b.key
 	}, func(i, j int) { places[i], places[j] = places[j], places[i] })
-	joined := make([]byte, 0, size)
-	for _, at := range places {
-		joined = append(joined, p.latest[at]...)
+	j := joiner{latest: p.latest, places: places, used: make([]bool, len(places)), joined: make([]byte, 0, size)}
+	j.addSections(0, maxCuts)
+	return j.joined
+}
+
+type joiner struct {
+	latest map[place][]byte
+	places []place // in order
+	used   []bool  // by index in places, so that bad links cannot repeat a part
+	joined []byte
+}
+
+// addSections appends the parts of the sections from first to last, each followed by the section that it links to.
+func (j *joiner) addSections(first, last uint64) {
+	i := order.Search(len(j.places), func(i int) bool { return j.places[i].section >= first })
+	for ; i < len(j.places) && j.places[i].section <= last && !j.used[i]; i++ {
+		j.used[i] = true
+		j.joined = append(j.joined, j.latest[j.places[i]]...)
+		if link := j.latest[j.places[i].link()]; link != nil {
+			var section uint64
+			Reader(link).Uint64(&section)
+			j.addSections(section, section)
+		}
 	}
-	return joined
 }

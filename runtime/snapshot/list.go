@@ -37,6 +37,15 @@ func (l *List) add(key uint64, entry any) {
 	}
 }
 
+// take returns the marks, and begins to collect those for the next record.
+func (l *List) take() []Mark {
+	marked := l.marks
+	if !l.Tracked() || len(marked) > 0 {
+		*l = List{keys: map[uint64]bool{}}
+	}
+	return marked
+}
+
 // BeginList writes or reads the length of a list. The caller then writes or reads the first n entries, which are all or
 // none, and writes the marked ones. Each entry begins with Part, and a removed one has no bytes. Cut ends the list.
 func (c *Codec) BeginList(l *List, length int) (n int, marked []Mark) {
@@ -47,10 +56,7 @@ func (c *Codec) BeginList(l *List, length int) (n int, marked []Mark) {
 		return n, nil
 	}
 	known := l.Tracked()
-	marked = l.marks
-	if !known || len(marked) > 0 {
-		*l = List{keys: map[uint64]bool{}}
-	}
+	marked = l.take()
 	if s.whole {
 		return n, nil
 	}

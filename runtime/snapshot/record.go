@@ -15,11 +15,22 @@ const (
 	headerSize = previousAt + sealSize + sizeBytes
 )
 
+// A long Sublist interrupts the part of its owner, and has a section of its own. That section has a part for each
+// element, and then one for the rest of the interrupted part. A link, which is a part that holds the section's number,
+// says where the section belongs. A section without a link is ignored, and is gone after the next whole record.
+const (
+	maxCuts = 1 << 20   // the sections above this are those of Sublists
+	restKey = 1<<64 - 1 // of the last part in such a section
+)
+
 // A place is the position of a part in the snapshot.
 type place struct {
-	section uint64 // number of cuts before the part
+	section uint64 // number of cuts before the part, or the section of a Sublist
 	key     uint64 // of a list's entry; 0 for the fields at the start of a section
 }
+
+// link returns the place of the link to the section that follows this part.
+func (at place) link() place { return place{^at.section, at.key} }
 
 // A Series writes the records of one state. It keeps a copy of each part, and leaves out those that are unchanged, so a
 // needless mark costs no bytes. The zero value has written no record.
@@ -28,9 +39,14 @@ type Series struct {
 	base  []byte         // the parts of the last whole record
 	parts Parts          // base and the changes since; empty until a record of changes needs it
 
+	lastSublist    uint64 // the last section that was given to a Sublist
+	sublistsBefore uint64 // lastSublist before the last whole record
+	encoded        int    // see Encoded
+
 	// The following fields describe the record that is being written.
 	whole      bool
-	incomplete bool // a list does not know its changes
+	incomplete bool   // a list does not know its changes
+	section    uint64 // of the list that is being written
 	place      place
 	partAt     int // where the current part begins
 	bytesAt    int // where its bytes begin
@@ -41,8 +57,11 @@ type Series struct {
 func (s *Series) Record(buffer []byte, all bool, write func(*Codec)) []byte {
 	s.whole = all || s.base == nil
 	s.incomplete = false
+	s.section = 0
 	if s.whole {
 		s.parts = Parts{}
+		s.lastSublist = max(s.lastSublist, maxCuts)
+		s.sublistsBefore = s.lastSublist
 	} else if s.parts.latest == nil {
 		s.parts.latest = map[place][]byte{}
 		s.parts.update(s.base)
@@ -53,7 +72,7 @@ func (s *Series) Record(buffer []byte, all bool, write func(*Codec)) []byte {
 	c.b = append(c.b, 0, 0, 0, 0)
 	s.beginPart(c, place{})
 	write(c)
-	s.endPart(c)
+	s.endPart(c, 0)
 	if s.incomplete {
 		return s.Record(c.b, true, write)
 	}
@@ -66,6 +85,9 @@ func (s *Series) Record(buffer []byte, all bool, write func(*Codec)) []byte {
 	return record
 }
 
+// Encoded measures the work of all records so far: the bytes of the parts that they visited, changed or not.
+func (s *Series) Encoded() int { return s.encoded }
+
 func (s *Series) beginPart(c *Codec, at place) {
 	s.place = at
 	s.partAt = len(c.b)
@@ -75,8 +97,23 @@ func (s *Series) beginPart(c *Codec, at place) {
 	s.bytesAt = len(c.b)
 }
 
-// endPart completes the current part, or takes it back if the earlier records have the same bytes.
-func (s *Series) endPart(c *Codec) {
+// endPart completes the current part, and links it to the section of a Sublist, or to none if that is 0.
+func (s *Series) endPart(c *Codec, sublist uint64) {
+	s.keepIfChanged(c)
+	link := s.place.link()
+	if sublist == 0 && s.parts.latest[link] == nil {
+		return
+	}
+	s.beginPart(c, link)
+	if sublist != 0 {
+		c.Uint64(&sublist)
+	}
+	s.keepIfChanged(c)
+}
+
+// keepIfChanged takes the current part back if the earlier records have the same bytes.
+func (s *Series) keepIfChanged(c *Codec) {
+	s.encoded += len(c.b) - s.partAt
 	bytes := c.b[s.bytesAt:]
 	before := s.parts.latest[s.place]
 	if string(bytes) == string(before) {
@@ -96,16 +133,16 @@ func (c *Codec) Recording() bool { return c.series != nil }
 // cuts must not change between two records, unless a new List comes with them.
 func (c *Codec) Cut() {
 	if s := c.series; s != nil {
-		s.endPart(c)
-		s.beginPart(c, place{section: s.place.section + 1})
+		s.section++
+		c.Part(0)
 	}
 }
 
 // Part begins an entry of a list. Keys are above 0, and ascend in the order of the list.
 func (c *Codec) Part(key uint64) {
 	if s := c.series; s != nil {
-		s.endPart(c)
-		s.beginPart(c, place{s.place.section, key})
+		s.endPart(c, 0)
+		s.beginPart(c, place{s.section, key})
 	}
 }
 

@@ -167,6 +167,8 @@ func FuzzOpen(f *testing.F) {
 	records, _ := history(1)
 	f.Add(bytes.Join(records, nil))
 	f.Add(records[0][headerSize : len(records[0])-sealSize])
+	nested, _ := treeHistory(1, 8)
+	f.Add(nested[len(nested)-1][headerSize : len(nested[len(nested)-1])-sealSize])
 	f.Add([]byte{1, 0, 0, 0, 0x80})
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
