@@ -50,8 +50,8 @@ func (v *env) id() uint64 {
 // schedules a peer needs no mark. Nor does code that gets the peer from peerIndex.findOrAdd, inOrder or behind.
 func (v *env) mark(p *peer) { v.changes.Mark(p.id, p) }
 
-// markSession is mark for one session. Flush marks the active sessions of each peer that it visits, and workList.touch
-// and peer.allSessions mark all of a peer's sessions.
+// markSession is mark for one session. Flush marks the active sessions of each peer that it visits. Code that touches a
+// session or its peer needs no mark either, nor does code that gets the session from peer.allSessions.
 func (v *env) markSession(s *Session) {
 	v.mark(s.peer)
 	s.peer.sessionChanges.MarkKey(s.partKey)

@@ -16,6 +16,7 @@ func (w *workList) touch(p *peer) {
 
 // touchSession is touch for an event that concerns only one session.
 func (w *workList) touchSession(s *Session) {
+	s.peer.sessionChanges.MarkKey(s.partKey)
 	if lanes := s.peer.lanes; lanes != nil {
 		lanes.activate(s)
 	}

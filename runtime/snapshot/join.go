@@ -9,7 +9,9 @@ import (
 // Parts holds the latest parts of a series of records. The zero value has none.
 type Parts struct {
 	latest map[place][]byte
-	last   string // checksum of the last record
+	size   int     // of all parts
+	places []place // the keys of latest, in order; nil until the first Join, after which a few changes need no sort
+	last   string  // checksum of the last record
 }
 
 // Open returns the contents of a sealed snapshot, or of the snapshot that a series of records stands for.
@@ -40,7 +42,7 @@ func (p *Parts) Add(records []byte) error {
 		case p.last != "" && p.last != string(record[previousAt:previousAt+sealSize]):
 			return errors.New("snapshot: a record is missing or out of order")
 		case record[wholeAt] == 1:
-			p.latest = map[place][]byte{}
+			*p = Parts{latest: map[place][]byte{}}
 		case p.last == "":
 			return errors.New("snapshot: the first record is not whole")
 		}
@@ -75,10 +77,23 @@ func (p *Parts) update(parts []byte) (valid bool) {
 }
 
 func (p *Parts) set(at place, bytes []byte) {
+	before := len(p.latest[at])
+	p.size += len(bytes) - before
 	if len(bytes) == 0 {
 		delete(p.latest, at)
 	} else {
 		p.latest[at] = bytes
+	}
+	if p.places == nil || len(p.places) == len(p.latest) {
+		return
+	}
+	i := p.index(at)
+	if before == 0 {
+		p.places = append(p.places, at)
+		copy(p.places[i+1:], p.places[i:])
+		p.places[i] = at
+	} else {
+		p.places = append(p.places[:i], p.places[i+1:]...)
 	}
 }
 
@@ -100,38 +115,39 @@ func endOf(b []byte, at, trailer int) int {
 
 // Join returns the snapshot, without its checksum.
 func (p *Parts) Join() []byte {
-	places := make([]place, 0, len(p.latest))
-	size := 0
-	for at, bytes := range p.latest {
-		places = append(places, at)
-		size += len(bytes)
+	if p.places == nil {
+		p.sortPlaces()
 	}
-	order.Sort(len(places), func(i, j int) bool {
-		a, b := places[i], places[j]
-		return a.section < b.section || a.section == b.section && a.key < b.key
-	}, func(i, j int) { places[i], places[j] = places[j], places[i] })
-	j := joiner{latest: p.latest, places: places, used: make([]bool, len(places)), joined: make([]byte, 0, size)}
-	j.addSections(0, maxCuts)
-	return j.joined
+	return p.appendSections(make([]byte, 0, p.size), 0, maxCuts, make([]bool, len(p.places)))
 }
 
-type joiner struct {
-	latest map[place][]byte
-	places []place // in order
-	used   []bool  // by index in places, so that bad links cannot repeat a part
-	joined []byte
+func (p *Parts) sortPlaces() {
+	places := make([]place, 0, len(p.latest))
+	for at := range p.latest {
+		places = append(places, at)
+	}
+	order.Sort(len(places),
+		func(i, j int) bool { return places[i].before(places[j]) },
+		func(i, j int) { places[i], places[j] = places[j], places[i] })
+	p.places = places
 }
 
-// addSections appends the parts of the sections from first to last, each followed by the section that it links to.
-func (j *joiner) addSections(first, last uint64) {
-	i := order.Search(len(j.places), func(i int) bool { return j.places[i].section >= first })
-	for ; i < len(j.places) && j.places[i].section <= last && !j.used[i]; i++ {
-		j.used[i] = true
-		j.joined = append(j.joined, j.latest[j.places[i]]...)
-		if link := j.latest[j.places[i].link()]; link != nil {
+// index returns the number of places before at.
+func (p *Parts) index(at place) int {
+	return order.Search(len(p.places), func(i int) bool { return !p.places[i].before(at) })
+}
+
+// appendSections appends the parts of the sections from first to last, each followed by the section that it links to.
+// used has a flag for each place, so that bad links cannot repeat a part.
+func (p *Parts) appendSections(joined []byte, first, last uint64, used []bool) []byte {
+	for i := p.index(place{section: first}); i < len(p.places) && p.places[i].section <= last && !used[i]; i++ {
+		used[i] = true
+		joined = append(joined, p.latest[p.places[i]]...)
+		if link := p.latest[p.places[i].link()]; link != nil {
 			var section uint64
 			Reader(link).Uint64(&section)
-			j.addSections(section, section)
+			joined = p.appendSections(joined, section, section, used)
 		}
 	}
+	return joined
 }

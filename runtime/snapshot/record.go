@@ -1,8 +1,8 @@
 package snapshot
 
 // A snapshot can be cut into parts: one for each entry of a List, and one for the fields between two cuts. A record
-// holds the parts that have changed. The latest parts, in the order of their places, are the snapshot byte for byte.
-// Joining therefore needs no knowledge of the snapshot's format.
+// holds the parts that have changed. The latest parts, in the order of their places and links, are the snapshot byte
+// for byte. Joining therefore needs no knowledge of the snapshot's format.
 //
 //	record = 0x00 whole previous size *part checksum ; whole: 1 if the record has all parts, else 0
 //	part   = size section key bytes                  ; without bytes, the part was removed
@@ -27,6 +27,10 @@ const (
 type place struct {
 	section uint64 // number of cuts before the part, or the section of a Sublist
 	key     uint64 // of a list's entry; 0 for the fields at the start of a section
+}
+
+func (at place) before(other place) bool {
+	return at.section < other.section || at.section == other.section && at.key < other.key
 }
 
 // link returns the place of the link to the section that follows this part.

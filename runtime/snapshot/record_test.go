@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"bytes"
+	"encoding/hex"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -107,6 +108,15 @@ func TestOnlyACompleteSeriesOpens(t *testing.T) {
 				t.Fatalf("seed %d: opens with byte %d damaged", seed, i)
 			}
 		}
+	}
+}
+
+func TestRecordsOfEarlierReleasesOpen(t *testing.T) {
+	records, _ := hex.DecodeString("000100000000000000001e0000000300000000000003" +
+		"0000000100020400000001010161040000000102016227a0e6219d653354" +
+		"000027a0e6219d653354080000000400000001020163d941ddac9f9cb8d0")
+	if got, err := Open(records); err != nil || string(got) != "\x00\x02\x01a\x01c" {
+		t.Errorf("%q, %v", got, err)
 	}
 }
 
