@@ -114,7 +114,8 @@ func (s *Sequence) drain(p Port) {
 		lanes.mu.Unlock()
 		m.post(m.Outgoing, settled)
 		lanes.mu.Lock()
-		s.held = slices.Delete(s.held, 0, 1)
+		s.held[0] = sequenceMessage{}
+		s.held = s.held[1:] // moving the others up would cost the square of a backlog
 	}
 }
 
