@@ -10,11 +10,13 @@ type workList struct {
 // touch schedules the peer for the next Flush, after an event that may concern all its sessions.
 func (w *workList) touch(p *peer) {
 	p.lanes = nil
+	p.sessionChanges.MarkAll()
 	w.schedule(p)
 }
 
 // touchSession is touch for an event that concerns only one session.
 func (w *workList) touchSession(s *Session) {
+	s.peer.sessionChanges.MarkKey(s.partKey)
 	if lanes := s.peer.lanes; lanes != nil {
 		lanes.activate(s)
 	}

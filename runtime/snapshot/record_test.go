@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"bytes"
+	"encoding/hex"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -110,6 +111,15 @@ func TestOnlyACompleteSeriesOpens(t *testing.T) {
 	}
 }
 
+func TestRecordsOfEarlierReleasesOpen(t *testing.T) {
+	records, _ := hex.DecodeString("000100000000000000001e0000000300000000000003" +
+		"0000000100020400000001010161040000000102016227a0e6219d653354" +
+		"000027a0e6219d653354080000000400000001020163d941ddac9f9cb8d0")
+	if got, err := Open(records); err != nil || string(got) != "\x00\x02\x01a\x01c" {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
 func TestRecordsMustFollowEachOther(t *testing.T) {
 	r, _ := history(1)
 	foreign, _ := history(2)
@@ -167,6 +177,8 @@ func FuzzOpen(f *testing.F) {
 	records, _ := history(1)
 	f.Add(bytes.Join(records, nil))
 	f.Add(records[0][headerSize : len(records[0])-sealSize])
+	nested, _ := treeHistory(1, 8)
+	f.Add(nested[len(nested)-1][headerSize : len(nested[len(nested)-1])-sealSize])
 	f.Add([]byte{1, 0, 0, 0, 0x80})
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
