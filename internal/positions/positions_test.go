@@ -20,9 +20,17 @@ func TestASetHasWhatWasAdded(t *testing.T) {
 			for position := first; position <= last; position++ {
 				added[position] = true
 			}
+			var missing Set
+			for from, to := range set.Missing(1, size) {
+				missing.Add(from, to)
+			}
+			sent := SetOf(set.Through(), set.RangesFrom(0))
 			whole := true
 			for position, want := range added {
 				whole = whole && want
+				if p := uint64(position); sent.Has(p) != want || p >= 1 && p <= size && missing.Has(p) == want {
+					t.Fatalf("seed %d: the ranges of %+v are wrong about %d", seed, set, position)
+				}
 				if set.Has(uint64(position)) != want || whole != (uint64(position) <= set.Through()) {
 					t.Fatalf("seed %d: %+v is wrong about %d", seed, set, position)
 				}

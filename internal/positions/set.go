@@ -1,6 +1,7 @@
 package positions
 
 import (
+	"iter"
 	"slices"
 	"sort"
 )
@@ -15,6 +16,44 @@ type span struct{ first, last uint64 }
 
 // Through returns the position up to which the set has all.
 func (s *Set) Through() uint64 { return s.through }
+
+// Last returns the highest position.
+func (s *Set) Last() uint64 {
+	if len(s.above) == 0 {
+		return s.through
+	}
+	return s.above[len(s.above)-1].last
+}
+
+// Gaps returns the number of ranges that the set lacks before Last.
+func (s *Set) Gaps() int { return len(s.above) }
+
+// Clone returns an independent copy.
+func (s *Set) Clone() Set { return Set{s.through, slices.Clone(s.above)} }
+
+// NextMissing returns the lowest position from this one on that the set lacks.
+func (s *Set) NextMissing(position uint64) uint64 {
+	if i := s.firstReaching(position); i < len(s.above) && s.above[i].first <= position {
+		return s.above[i].last + 1
+	}
+	return max(position, s.through+1)
+}
+
+// Missing yields the ranges that the set lacks from first to last.
+func (s *Set) Missing(first, last uint64) iter.Seq2[uint64, uint64] {
+	return func(yield func(first, last uint64) bool) {
+		from := s.NextMissing(first)
+		for _, r := range s.above[s.firstReaching(from):] {
+			if from > last || !yield(from, min(r.first-1, last)) {
+				return
+			}
+			from = r.last + 1
+		}
+		if from <= last {
+			yield(from, last)
+		}
+	}
+}
 
 // Has reports whether the set has a position.
 func (s *Set) Has(position uint64) bool {

@@ -6,8 +6,9 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// maxRanges bounds a Tracker, whose gaps stay open for as long as a delayed message waits at the node.
-const maxRanges = 4096
+// maxRanges bounds a Tracker, whose gaps stay open for as long as a delayed message waits at the node. It is above
+// the messages that a subscription holds by default.
+const maxRanges = 1 << 17
 
 // A Tracker follows what a subscriber has handled. It is safe for concurrent use.
 // web/src/layers/queues/place.ts is the same in TypeScript.
@@ -27,7 +28,7 @@ func (t *Tracker) Place() *Place {
 	if t.ticket == nil || t.handled.through < t.unsure {
 		return nil
 	}
-	return &Place{History: t.history, After: t.handled.through, Ticket: t.ticket}
+	return &Place{History: t.history, After: t.handled.through, Handled: t.handled.RangesFrom(0), Ticket: t.ticket}
 }
 
 // Answered takes the answer to a consume request. Its place serves only until the handler reaches one in the feed.
@@ -65,6 +66,7 @@ func (t *Tracker) reach(epoch uint64, p Place) {
 	t.history = p.History
 	t.ticket = p.Ticket
 	t.handled.extend(p.After)
+	t.handled.AddRanges(p.Handled)
 }
 
 // NoteEpoch takes the epoch of a delivery outside a feed.

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"errors"
+	"math"
 	"sync/atomic"
 
 	"github.com/hyroute/hyroute/internal/positions"
@@ -10,6 +11,8 @@ import (
 
 // catchUpStep is how many entries a cursor reads while it keeps publishers waiting.
 const catchUpStep = 256
+
+const noPosition = math.MaxUint64
 
 // A Cursor gives the deliveries of a private subscription their positions in a history. A subscription that is behind
 // reads the history only as fast as its consumer takes messages. Its hold stays at the position from which the client
@@ -30,19 +33,30 @@ type Cursor struct {
 	settled  positions.Set // those that it has skipped, or that have left it
 	hidden   uint64        // the highest of those that the client has not accepted
 	told     uint64        // the client knows that all up to this position are settled
-	retained int           // the retained messages in the queue
+	// The client knows of all settled positions below untold and unsent. The first is the lowest hidden one that
+	// SettledAhead has returned, and the second the lowest since. untold stays 1 for a client that takes no ranges.
+	untold, unsent uint64
+	retained       int // the retained messages in the queue
 
 	leaving atomic.Bool // the queue's messages are not lost with it
 }
 
 // Collect is Queue.Collect for a new private subscription, which begins at the hold's position once Start is called.
-// lagging is called now and then while the hold does not advance. It must not block or call the broker.
-func (hold *Hold) Collect(subscription Queue, b Binding, lagging func()) (*Cursor, error) {
+// ranges says that its client reports what it has handled beyond its place. lagging is called now and then while the
+// hold does not advance. It must not block or call the broker.
+func (hold *Hold) Collect(subscription Queue, b Binding, ranges bool, lagging func()) (*Cursor, error) {
 	h := hold.history
 	q := subscription.(*queue)
 	start := hold.Position()
 	c := &Cursor{hold: hold, history: h, queue: q, read: start, admitted: start, told: start}
 	c.behind.Store(true)
+	c.untold, c.unsent = 1, noPosition
+	if ranges {
+		c.untold = noPosition
+	}
+	h.mu.Lock()
+	c.settled = hold.done.Clone()
+	h.mu.Unlock()
 	c.settled.Add(0, start)
 	q.mu.Lock()
 	q.cursor = c
@@ -58,6 +72,7 @@ func (hold *Hold) Collect(subscription Queue, b Binding, lagging func()) (*Curso
 	}
 	h.mu.Lock()
 	hold.lagging = lagging
+	hold.cursor = c
 	h.mu.Unlock()
 	return c, nil
 }
@@ -121,6 +136,7 @@ func (c *Cursor) readSome() (more bool) {
 		return false
 	}
 	for range catchUpStep {
+		c.read = min(c.hold.done.NextMissing(c.read+1)-1, h.head)
 		if c.read == h.head {
 			c.caughtUp()
 			return false
@@ -129,12 +145,15 @@ func (c *Cursor) readSome() (more bool) {
 		if waiting {
 			return false
 		}
-		if c.read < h.before() {
-			c.read = h.before()
+		entry := h.entryFrom(c.read + 1)
+		if entry == nil || entry.position > c.read+1 {
+			c.read = h.head
+			if entry != nil {
+				c.read = entry.position - 1
+			}
 			q.losses.Revise()
 			continue
 		}
-		entry := h.entry(c.read + 1)
 		err := c.replay(entry, match)
 		if err != nil && (unsettled || errors.Is(err, budget.ErrExceeded) || errors.Is(err, ErrNoAddress)) {
 			return false // the history keeps the message until there is room
@@ -210,11 +229,15 @@ func (c *Cursor) admit(d *Delivery) {
 
 // skipThrough settles the positions that the queue has not taken. The queue's lock is held.
 func (c *Cursor) skipThrough(position uint64) {
-	if position > c.admitted {
-		c.settled.Add(c.admitted+1, position)
-		c.admitted = position
-		c.hidden = position
+	if position <= c.admitted {
+		return
 	}
+	if first := c.settled.NextMissing(c.admitted + 1); first <= position {
+		c.settled.Add(first, position)
+		c.hidden = max(c.hidden, position)
+		c.unsent = min(c.unsent, first)
+	}
+	c.admitted = position
 }
 
 // settle records that a delivery has left the queue. c may be nil. The queue's lock is held.
@@ -226,8 +249,12 @@ func (c *Cursor) settle(d *Delivery, accepted bool) {
 		c.retained--
 		return
 	}
+	if !accepted && c.leaving.Load() {
+		return
+	}
 	c.settled.Add(d.position, d.position)
 	if !accepted {
+		c.unsent = min(c.unsent, d.position)
 		c.hidden = max(c.hidden, d.position)
 	}
 	c.advance()
@@ -256,12 +283,26 @@ func (c *Cursor) Settled() (through uint64, retained bool) {
 	return c.settled.Through(), c.retained > 0
 }
 
-// Told records that the client has got a result of Settled.
-func (c *Cursor) Told(through uint64) {
+// SettledAhead returns the settled ranges beyond a gap that the client may not know. No earlier result may be on its
+// way to the client.
+func (c *Cursor) SettledAhead() positions.Ranges {
+	q := c.queue
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	c.untold = min(c.untold, c.unsent)
+	c.unsent = noPosition
+	return c.settled.RangesFrom(c.untold)
+}
+
+// Told records that the client has got a result of Settled, and perhaps one of SettledAhead.
+func (c *Cursor) Told(through uint64, ahead positions.Ranges) {
 	q := c.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	c.told = max(c.told, through)
+	if len(ahead) > 0 {
+		c.untold = noPosition
+	}
 	c.hold.position.Store(max(c.hold.Position(), through))
 	c.advance()
 }

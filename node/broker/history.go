@@ -5,10 +5,12 @@ import (
 	"crypto/rand"
 	mathrand "math/rand/v2"
 	"slices"
+	"sort"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/positions"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/runtime/address"
 )
@@ -37,7 +39,8 @@ type history struct {
 
 	mu       sync.Mutex
 	head     uint64         // the position of the latest message
-	entries  []historyEntry // those up to head
+	entries  []historyEntry // those up to head, without a gap
+	older    []historyEntry // single ones before those, in order
 	offering uint64         // the position of the message that subscriptions are being offered
 	holds    map[*Hold]struct{}
 	copies   []*Hold // the holds that pass each message on
@@ -45,6 +48,7 @@ type history struct {
 }
 
 type historyEntry struct {
+	position uint64
 	message  *Message
 	settings *Settings // of its topic
 	added    time.Time
@@ -53,10 +57,12 @@ type historyEntry struct {
 
 func (e *historyEntry) cost() int { return entryOverhead + e.message.cost() }
 
-// A Hold keeps the messages after its position in the history of a filter.
+// A Hold keeps the messages after its position in the history of a filter, except for those that are handled.
 type Hold struct {
 	history  *history
 	position atomic.Uint64
+	done     positions.Set                     // the handled ones, at first; guarded by the history's lock
+	cursor   *Cursor                           // knows them once it exists; guarded likewise
 	copy     func(position uint64, m *Message) // see CopyTo
 	lagging  func()                            // see Collect; guarded by the history's lock
 	mirrors  bool                              // it feeds a mirror, and keeps no message; guarded likewise
@@ -137,12 +143,27 @@ func (h *history) begin() error {
 
 func (h *history) fixedCost() int { return historyOverhead + len(h.filter.Filter) }
 
-// before returns the position before the oldest entry. mu is held.
+// before returns the position before the first of entries. mu is held.
 func (h *history) before() uint64 { return h.head - uint64(len(h.entries)) }
 
 // entry returns the entry of a position, or nil. mu is held.
 func (h *history) entry(position uint64) *historyEntry {
-	if position <= h.before() || position > h.head {
+	if e := h.entryFrom(position); e != nil && e.position == position {
+		return e
+	}
+	return nil
+}
+
+// entryFrom returns the first entry at or after a position, or nil. mu is held.
+func (h *history) entryFrom(position uint64) *historyEntry {
+	if position <= h.before() {
+		i := sort.Search(len(h.older), func(i int) bool { return h.older[i].position >= position })
+		if i < len(h.older) {
+			return &h.older[i]
+		}
+		position = h.before() + 1
+	}
+	if position > h.head {
 		return nil
 	}
 	return &h.entries[position-h.before()-1]
@@ -151,13 +172,13 @@ func (h *history) entry(position uint64) *historyEntry {
 // add appends a message that the subscriptions have been offered. mu is held.
 func (h *history) add(m *Message, settings *Settings) {
 	h.head++
-	entry := historyEntry{message: m, settings: settings, added: time.Now()}
+	entry := historyEntry{position: h.head, message: m, settings: settings, added: time.Now()}
 	h.entries = append(h.entries, entry)
 	for _, hold := range h.copies {
 		hold.copy(h.head, m)
 	}
 	h.grow(entry.cost())
-	h.grown()
+	h.grown(entry.cost())
 }
 
 // lockHistories locks the histories of a publish, so that all their subscriptions get messages in the same order. The
@@ -190,25 +211,33 @@ func (hold *Hold) History() (id uint64, secret []byte) {
 // Position returns the position after which the hold keeps all messages.
 func (hold *Hold) Position() uint64 { return hold.position.Load() }
 
-// MoveTo sets the position. The history may already lack some of the messages after it.
-func (hold *Hold) MoveTo(position uint64) {
+// MoveTo sets what the hold keeps. The history may already lack some of that.
+func (hold *Hold) MoveTo(p Progress) {
 	h := hold.history
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	hold.position.Store(min(position, h.head))
+	hold.done = p.set()
+	hold.position.Store(min(p.After, h.head))
 }
 
-// Rewind moves the hold back, if the history has all messages after that position. It returns when the first of them
+// Rewind moves the hold back, if the history has all messages that are needed there. It returns when the first of them
 // was published, or the present if there is none.
-func (hold *Hold) Rewind(position uint64) (published time.Time, complete bool) {
+func (hold *Hold) Rewind(p Progress) (published time.Time, complete bool) {
+	done := p.set()
 	h := hold.history
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if position < h.before() || position > h.head {
+	if done.Last() > h.head {
 		return time.Time{}, false
 	}
-	hold.position.Store(position)
-	if first := h.entry(position + 1); first != nil {
+	for needed := done.NextMissing(0); needed <= h.before(); needed = done.NextMissing(needed + 1) {
+		if h.entry(needed) == nil {
+			return time.Time{}, false
+		}
+	}
+	hold.done = done
+	hold.position.Store(p.After)
+	if first := h.entry(done.NextMissing(0)); first != nil {
 		return first.added, true
 	}
 	return time.Now(), true
@@ -230,8 +259,8 @@ func (hold *Hold) RetainedBefore(position uint64) (older []*Message) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	replaced := map[string]bool{}
-	for later := max(position, h.before()) + 1; later <= h.head; later++ {
-		if m := h.entry(later).message; m.Retain {
+	for later := h.entryFrom(position + 1); later != nil; later = h.entryFrom(later.position + 1) {
+		if m := later.message; m.Retain {
 			replaced[m.To.Name] = true
 		}
 	}
@@ -245,17 +274,27 @@ func (hold *Hold) RetainedBefore(position uint64) (older []*Message) {
 	return older
 }
 
-// ReadBack returns the messages between two positions, newest first, until they exceed a size.
-func (hold *Hold) ReadBack(after, through uint64, bytes int) (newestFirst []*Message) {
+// ReadBack returns the needed messages up to a position, newest first, until they exceed a size or one is gone.
+func (hold *Hold) ReadBack(p Progress, through uint64, bytes int) (at []uint64, newestFirst []*Message) {
+	var needed [][2]uint64
+	for first, last := range new(p.set()).Missing(1, through) {
+		needed = append(needed, [2]uint64{first, last})
+	}
 	h := hold.history
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for position := through; position > after && bytes > 0 && h.entry(position) != nil; position-- {
-		m := h.entry(position).message
-		newestFirst = append(newestFirst, m)
-		bytes -= m.size()
+	for _, r := range slices.Backward(needed) {
+		for position := r[1]; position >= r[0]; position-- {
+			e := h.entry(position)
+			if e == nil || bytes <= 0 {
+				return at, newestFirst
+			}
+			at = append(at, position)
+			newestFirst = append(newestFirst, e.message)
+			bytes -= e.message.size()
+		}
 	}
-	return newestFirst
+	return at, newestFirst
 }
 
 // CopyTo moves the hold to the end, and calls pass with that position and no message. It then calls pass for each

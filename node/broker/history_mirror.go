@@ -1,21 +1,24 @@
 package broker
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // A broker at a subscriber's node has no publishers. Its histories mirror those of the queue owner, and get their
 // messages through the methods in this file.
 
 // Mirror empties the history, and continues it after a position of the queue owner's. It must have no Cursor. needed
-// is called when the position changes after which the holds need all messages. It must not block or call the broker.
-func (hold *Hold) Mirror(head uint64, needed func(after uint64)) {
+// is called when the messages change that the holds need. It must not block or call the broker.
+func (hold *Hold) Mirror(head uint64, needed func(Progress)) {
 	h := hold.history
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.dropOldest(len(h.entries))
+	h.dropAllBut(needs{after: h.head})
 	hold.mirrors = true
 	h.head = head
 	h.report = needed
-	h.reported = head
+	h.reported = Progress{After: head}
 	for other := range h.holds {
 		other.position.Store(head)
 	}
@@ -52,33 +55,42 @@ func (hold *Hold) EndSubscriptions() {
 	}
 }
 
-// Before returns the position before the history's oldest message.
-func (hold *Hold) Before() uint64 {
+// Lacking returns the last position that the hold needs and the history lacks, or 0, and what it does not lack.
+func (hold *Hold) Lacking() (last uint64, has Progress) {
 	h := hold.history
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.before()
+	lacks := needs{after: h.before()}
+	for p := hold.done.NextMissing(hold.Position() + 1); p <= h.before(); p = hold.done.NextMissing(p + 1) {
+		if h.entry(p) == nil {
+			lacks.gaps.Add(p, p)
+		}
+	}
+	return lacks.gaps.Last(), progressOf(new(lacks.unneeded()))
 }
 
-// Prepend adds the result of the queue owner's ReadBack, unless the history no longer begins after through.
-func (hold *Hold) Prepend(through uint64, newestFirst []*Message) {
+// AddOlder adds a result of the queue owner's ReadBack.
+func (hold *Hold) AddOlder(at []uint64, newestFirst []*Message) {
 	h := hold.history
-	older := make([]historyEntry, 0, len(newestFirst))
-	size := 0
+	added := make([]historyEntry, 0, len(newestFirst))
 	h.tables.mu.RLock()
-	for _, m := range slices.Backward(newestFirst) {
-		entry := historyEntry{message: m, settings: h.tables.addresses.settingsOfTopic(*topicOf(m))}
-		older = append(older, entry)
-		size += entry.cost()
+	for i, m := range slices.Backward(newestFirst) {
+		settings := h.tables.addresses.settingsOfTopic(*topicOf(m))
+		added = append(added, historyEntry{position: at[i], message: m, settings: settings})
 	}
 	h.tables.mu.RUnlock()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.before() == through {
-		h.entries = append(older, h.entries...)
-		h.grow(size)
-		h.activate()
+	added = slices.DeleteFunc(added, func(e historyEntry) bool {
+		return e.position > h.before() || h.entry(e.position) != nil
+	})
+	for _, e := range added {
+		h.olderSize += e.cost()
+		h.grow(e.cost())
 	}
+	h.older = append(added, h.older...)
+	slices.SortFunc(h.older, func(a, b historyEntry) int { return cmp.Compare(a.position, b.position) })
+	h.activate()
 }
 
 // ForwardDeadLetters makes the broker pass its dead letters to forward, which may block. An error that is ErrFull

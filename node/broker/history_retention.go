@@ -4,13 +4,16 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/positions"
 	"github.com/hyroute/hyroute/node/budget"
 )
 
-// A history drops what nobody needs after each sweepPeriod, and after each trimEvery messages.
+// A history drops what nobody needs after each sweepPeriod, and when it has grown by trimBytes. Each gap makes
+// that more work, and so puts it off by trimBytesPerGap.
 const (
-	sweepPeriod = 5 * time.Second
-	trimEvery   = 1024
+	sweepPeriod     = 5 * time.Second
+	trimBytes       = 256 << 10
+	trimBytesPerGap = 256
 )
 
 // retention is the part of a history that decides which messages it keeps. The history's lock guards it.
@@ -19,9 +22,12 @@ type retention struct {
 	abandoned bool           // it has only pins, so its fixed cost is in the cache too
 	timer     *time.Timer    // runs sweep; nil while there is nothing to drop or to wait for
 	sweptHead uint64         // the head at the previous sweep
+	needed    needs          // as of the latest trim
+	untrimmed int            // the bytes added since
+	olderSize int            // the cost of history.older
 
-	report   func(after uint64) // see Hold.Mirror
-	reported uint64
+	report   func(Progress) // see Hold.Mirror
+	reported Progress
 }
 
 // An Absence says how long a history waits for a subscriber that may return. The zero value is not at all.
@@ -31,11 +37,13 @@ type Absence struct {
 	Late  func(since time.Time) time.Duration // the time in which the node could not hear its clients
 }
 
-// A pin keeps the messages after its position for a subscriber that is away.
+// A pin keeps the messages that a subscriber who is away needs.
 type pin struct {
 	Absence
-	position uint64
+	done positions.Set
 }
+
+func (p pin) cost() int { return pinCost + 16*p.done.Gaps() }
 
 func (p pin) left() time.Duration { return p.For - time.Since(p.Since) }
 
@@ -55,9 +63,9 @@ func (hold *Hold) Release() {
 	}
 }
 
-// Pin keeps the messages after a position for the length of a subscriber's absence, or for that of an earlier one if it
+// Pin keeps the messages that a subscriber needs for the length of its absence, or for that of an earlier one if that
 // is longer. The zero Absence removes the subscriber's pin.
-func (hold *Hold) Pin(subscriber, position uint64, absence Absence) {
+func (hold *Hold) Pin(subscriber uint64, progress Progress, absence Absence) {
 	h := hold.history
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -66,9 +74,12 @@ func (hold *Hold) Pin(subscriber, position uint64, absence Absence) {
 	if absence.For == 0 {
 		return
 	}
-	p := pin{absence, position}
+	p := pin{absence, progress.set()}
 	if known { // two nodes have served it, and may report in any order
-		p.position = min(p.position, earlier.position)
+		both := needs{after: h.head}
+		both.addPin(&p)
+		both.addPin(&earlier)
+		p.done = both.unneeded()
 		p.For += max(earlier.left()-p.left(), 0)
 	}
 	if h.pins == nil {
@@ -76,17 +87,18 @@ func (hold *Hold) Pin(subscriber, position uint64, absence Absence) {
 	}
 	h.pins[subscriber] = p
 	h.pinned.Store(true)
-	h.grow(pinCost)
+	h.grow(p.cost())
 	h.activate()
 }
 
 // unpin needs mu.
 func (h *history) unpin(subscriber uint64) {
-	if _, known := h.pins[subscriber]; !known {
+	p, known := h.pins[subscriber]
+	if !known {
 		return
 	}
 	delete(h.pins, subscriber)
-	h.grow(-pinCost)
+	h.grow(-p.cost())
 	if len(h.pins) == 0 {
 		h.pins = nil
 		h.pinned.Store(false)
@@ -114,14 +126,17 @@ func (h *history) grow(bytes int) {
 }
 
 // grown follows a new message. mu is held.
-func (h *history) grown() {
+func (h *history) grown(bytes int) {
 	h.activate()
-	if h.head%trimEvery == 0 {
+	h.untrimmed += bytes
+	if h.untrimmed >= trimBytes+trimBytesPerGap*(len(h.older)+h.needed.gaps.Gaps()) {
 		h.dropUnneeded()
 	}
-	overflows := h.tables.absentees.overflows(h.size.Load())
-	if overflows {
-		h.dropOldest(min(2, len(h.entries)))
+	for range min(2, len(h.entries)) {
+		if !h.tables.absentees.overflows(h.size.Load()) {
+			break
+		}
+		h.evictOldest()
 	}
 }
 
@@ -148,14 +163,14 @@ func (h *history) sweep() {
 			next = min(next, max(p.left(), time.Second))
 		}
 	}
-	needed := h.dropUnneeded()
+	h.dropUnneeded()
 	for hold := range h.holds {
 		if hold.lagging != nil && hold.Position() < h.sweptHead {
 			hold.lagging()
 		}
 	}
 	h.sweptHead = h.head
-	if h.timer != nil && (needed < h.head || len(h.pins) > 0) {
+	if h.timer != nil && (h.needed.after < h.head || h.needed.gaps.Last() > 0 || len(h.pins) > 0) {
 		h.timer.Reset(next)
 	} else {
 		h.deactivate()
@@ -176,39 +191,80 @@ func (h *history) deactivate() {
 	}
 }
 
-// dropUnneeded drops the messages that no hold and no pin keeps, and returns the last such position. mu is held.
-func (h *history) dropUnneeded() (after uint64) {
-	after = h.head
+// dropUnneeded drops the messages that no hold and no pin keeps. mu is held.
+func (h *history) dropUnneeded() {
+	n := needs{after: h.head}
 	for hold := range h.holds {
 		if !hold.mirrors {
-			after = min(after, hold.Position())
+			n.addHold(hold)
 		}
 	}
 	for _, p := range h.pins {
-		after = min(after, p.position)
+		n.addPin(&p)
 	}
-	if after > h.before() {
-		h.dropOldest(int(after - h.before()))
+	h.dropAllBut(n)
+	if h.report == nil {
+		return
 	}
-	if h.report != nil && after != h.reported {
-		h.reported = after
-		h.report(after)
+	if p := progressOf(new(n.unneeded())); p.After != h.reported.After || !slices.Equal(p.Handled, h.reported.Handled) {
+		h.reported = p
+		h.report(p)
 	}
-	return after
 }
 
-// dropOldest drops that many entries. mu is held.
-func (h *history) dropOldest(count int) {
-	size := 0
-	for i := range count {
-		size += h.entries[i].cost()
+// dropAllBut needs mu.
+func (h *history) dropAllBut(n needs) {
+	h.needed = n
+	h.untrimmed = 0
+	h.older = slices.DeleteFunc(h.older, func(e historyEntry) bool {
+		if !n.has(e.position) {
+			h.releaseOlder(&e)
+		}
+		return !n.has(e.position)
+	})
+	if len(h.older) < cap(h.older)/4 || len(h.older) == 0 {
+		h.older = append([]historyEntry(nil), h.older...)
 	}
-	h.grow(-size)
-	clear(h.entries[:count])
-	h.entries = h.entries[count:]
+	for len(h.entries) > 0 && h.before() < n.after {
+		h.shift(n.has(h.entries[0].position))
+	}
+}
+
+// evictOldest gives up a message, so that only the subscribers that are furthest behind miss any. One that is delayed or
+// overtaken is needed by those that are not behind too, and stays while older is at most half of the history. mu is held.
+func (h *history) evictOldest() {
+	for len(h.entries) > 0 && int64(h.olderSize) <= h.size.Load()/2 {
+		first := &h.entries[0]
+		stays := first.message.delayed() || h.needed.gaps.Has(first.position)
+		h.shift(stays)
+		if !stays {
+			return
+		}
+	}
+	h.releaseOlder(&h.older[0])
+	h.older[0] = historyEntry{}
+	h.older = h.older[1:]
+}
+
+// shift drops the first of entries, or moves it to older. mu is held.
+func (h *history) shift(keep bool) {
+	first := &h.entries[0]
+	if keep {
+		h.older = append(h.older, *first)
+		h.olderSize += first.cost()
+	} else {
+		h.grow(-first.cost())
+	}
+	*first = historyEntry{}
+	h.entries = h.entries[1:]
 	if len(h.entries) == 0 {
 		h.entries = nil
 	}
+}
+
+func (h *history) releaseOlder(e *historyEntry) {
+	h.olderSize -= e.cost()
+	h.grow(-e.cost())
 }
 
 // dropIfUnused removes a history without holds and pins from the index. It takes both locks.
@@ -223,7 +279,7 @@ func (h *history) dropIfUnused() {
 	}
 	h.dropped = true
 	h.deactivate()
-	h.dropOldest(len(h.entries))
+	h.dropAllBut(needs{after: h.head})
 	h.setAbandoned(true) // it may never have had a hold
 	h.grow(-h.fixedCost())
 	h.set.history = nil
@@ -233,13 +289,13 @@ func (h *history) dropIfUnused() {
 // cachedSize implements cached.
 func (h *history) cachedSize() int64 { return h.size.Load() }
 
-// evict implements cached. The oldest messages go first, so only the subscribers that are furthest behind miss any.
+// evict implements cached.
 func (h *history) evict(bytes int64) {
 	h.mu.Lock()
 	target := h.size.Load() - bytes
 	h.dropUnneeded()
-	for len(h.entries) > 0 && h.size.Load() > target {
-		h.dropOldest(1)
+	for len(h.entries)+len(h.older) > 0 && h.size.Load() > target {
+		h.evictOldest()
 	}
 	givenUp := h.size.Load() > target
 	if givenUp {

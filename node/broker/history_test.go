@@ -19,7 +19,7 @@ func TestAMessageThatIsRetainedWhileASubscriptionStartsComesOnlyInItsTurn(t *tes
 
 	q := f.subscribe("")
 	binding := Binding{Filter: "state.#", Pattern: true, QoS: 1}
-	cursor, err := hold.Collect(q, binding, func() {})
+	cursor, err := hold.Collect(q, binding, true, func() {})
 	f.must(err)
 	cursor.AddRetained(older, binding)
 	cursor.AddRetained(newer, binding)

@@ -3,6 +3,7 @@ package topics
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"sync"
 	"time"
 
@@ -101,11 +102,11 @@ func (l *link) open(r Request) (*Subscription, error) {
 	s.void = func() { l.tell(call{Void: s.Terms.Serial}) }
 	s.end = func(absence broker.Absence) {
 		keep := max(time.Until(absence.Since.Add(absence.For)), 0)
-		l.tell(call{Leave: &leave{need{s.History, hold.Position()}, s.Terms.Serial, keep}})
+		l.tell(call{Leave: &leave{needOf(s.History, hold.Progress()), s.Terms.Serial, keep}})
 		l.release(copied, hold)
 	}
-	hold.MoveTo(s.Terms.Start)
-	l.fetch(copied, need{s.History, s.Terms.Start})
+	hold.MoveTo(s.start(&r))
+	l.fetch(copied, s)
 	return s, nil
 }
 
@@ -144,20 +145,22 @@ func (l *link) release(copied *replica, hold *broker.Hold) {
 }
 
 // fetch gets the older messages that a subscriber needs. If some are gone, its subscription reports the loss.
-func (l *link) fetch(copied *replica, n need) {
-	if copied.hold.Before() <= n.After {
+func (l *link) fetch(copied *replica, s *Subscription) {
+	if last, _ := s.Hold.Lacking(); last == 0 {
 		return
 	}
 	copied.fetching.Lock()
 	defer copied.fetching.Unlock()
-	for before := copied.hold.Before(); before > n.After; {
-		answer, _ := l.ask(call{Fetch: &fetch{n, before}}) // a link that has ended brings no message
-		copied.hold.Prepend(before, answer.messages)
-		now := copied.hold.Before()
-		if now >= before {
+	for through, has := s.Hold.Lacking(); through > has.After; {
+		answer, _ := l.ask(call{Fetch: &fetch{needOf(s.History, has), through}})
+		if len(answer.messages) == 0 { // they are gone, or the link has ended
 			return
 		}
-		before = now
+		for i := len(answer.At); i < len(answer.messages); i++ { // an owner of 0.9.0 skips none, and names none
+			answer.At = append(answer.At, through-uint64(i))
+		}
+		copied.hold.AddOlder(answer.At, answer.messages)
+		through = slices.Min(answer.At) - 1
 	}
 }
 
@@ -215,7 +218,7 @@ func (l *link) join(d *journal.Decoder) {
 	delete(l.byHistory, copied.history)
 	copied.history = history
 	l.byHistory[history] = copied
-	copied.hold.Mirror(head, func(after uint64) { l.tell(call{Need: &need{history, after}}) })
+	copied.hold.Mirror(head, func(p broker.Progress) { l.tell(call{Need: new(needOf(history, p))}) })
 }
 
 func (l *link) append(history uint64, m *broker.Message) {

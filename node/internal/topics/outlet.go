@@ -57,7 +57,7 @@ func (o *outlet) end() {
 	o.network.forget(o)
 	for _, f := range o.followers {
 		f.hold.CountRemote(-f.subscribers)
-		f.hold.Pin(rand.Uint64(), f.hold.Position(), o.owner.absence(Expiry(o.owner.Resolver)))
+		f.hold.Pin(rand.Uint64(), f.hold.Progress(), o.owner.absence(Expiry(o.owner.Resolver)))
 		f.hold.Release()
 	}
 	o.followers = nil
@@ -69,11 +69,12 @@ func (o *outlet) serve(c *call) {
 		opened, retained := o.open(c.Open)
 		o.out.addReply(c.ID, reply{Opening: opened}, retained)
 	case c.Fetch != nil:
-		o.out.addReply(c.ID, reply{}, o.fetch(c.Fetch))
+		at, messages := o.fetch(c.Fetch)
+		o.out.addReply(c.ID, reply{At: at}, messages)
 	case c.Letter != nil:
 		go func() { o.out.addReply(c.ID, o.takeLetter(c.Letter), nil) }()
 	case c.Need != nil && o.followers[c.Need.History] != nil:
-		o.followers[c.Need.History].hold.MoveTo(c.Need.After)
+		o.followers[c.Need.History].hold.MoveTo(c.Need.progress())
 	case c.Leave != nil && o.followers[c.Leave.History] != nil:
 		o.leave(c.Leave)
 	case c.Void != 0:
@@ -175,15 +176,15 @@ func (o *outlet) unfollow(history uint64) {
 }
 
 func (o *outlet) leave(l *leave) {
-	o.followers[l.History].hold.Pin(l.Serial, l.After, o.owner.absence(l.Keep))
+	o.followers[l.History].hold.Pin(l.Serial, l.progress(), o.owner.absence(l.Keep))
 	o.unfollow(l.History)
 }
 
-func (o *outlet) fetch(f *fetch) []*broker.Message {
+func (o *outlet) fetch(f *fetch) (at []uint64, newestFirst []*broker.Message) {
 	if o.followers[f.History] == nil {
-		return nil
+		return nil, nil
 	}
-	return o.followers[f.History].hold.ReadBack(f.After, f.Through, fetchSize)
+	return o.followers[f.History].hold.ReadBack(f.progress(), f.Through, fetchSize)
 }
 
 // takeLetter stores a dead letter.

@@ -45,7 +45,7 @@ func (o *Owner) Open(r Request) (*Subscription, error) {
 	s.Terms = terms{Serial: rand.Uint64(), Start: hold.Position(), Issued: time.Now().UnixMilli()}
 	if earlier, genuine := termsOf(s, &r); genuine {
 		s.Resumed = o.resume(hold, earlier, &r)
-		hold.Pin(earlier.Serial, 0, broker.Absence{})
+		hold.Pin(earlier.Serial, broker.Progress{}, broker.Absence{})
 		if s.Resumed {
 			s.Terms.Serial = earlier.Serial
 			s.Terms.Start = r.Place.After
@@ -54,10 +54,10 @@ func (o *Owner) Open(r Request) (*Subscription, error) {
 			s.Retained = hold.RetainedBefore(earlier.Start)
 		}
 	}
-	hold.MoveTo(s.Terms.Start)
+	hold.MoveTo(s.start(&r))
 	serial := s.Terms.Serial
 	s.end = func(absence broker.Absence) {
-		hold.Pin(serial, hold.Position(), absence)
+		hold.Pin(serial, hold.Progress(), absence)
 		hold.Release()
 	}
 	s.void = func() { o.void(serial) }
@@ -79,7 +79,7 @@ func (o *Owner) resume(hold *broker.Hold, t terms, r *Request) bool {
 	if r.Place.After < t.Start || o.voided.has(t.Serial) || o.outlivedToken(t) {
 		return false
 	}
-	published, complete := hold.Rewind(r.Place.After)
+	published, complete := hold.Rewind(broker.Progress{After: r.Place.After, Handled: r.Place.Handled})
 	if !complete {
 		return false
 	}

@@ -42,6 +42,7 @@ func TestOnlyItsOwnTicketLetsASubscriberContinue(t *testing.T) {
 		"nothing":              func(*Subscription, *Request) {},
 		"an earlier position":  func(_ *Subscription, r *Request) { r.Place.After-- },
 		"a future position":    func(_ *Subscription, r *Request) { r.Place.After += 5 },
+		"a future range":       func(_ *Subscription, r *Request) { r.Place.Handled = positions.Ranges{9, 0} },
 		"another history":      func(_ *Subscription, r *Request) { r.Place.History++ },
 		"another filter":       func(_ *Subscription, r *Request) { r.Filter, r.Pattern = "#", true },
 		"another client":       func(_ *Subscription, r *Request) { r.Consumer = "eve" },
@@ -71,7 +72,7 @@ func TestOnlyItsOwnTicketLetsASubscriberContinue(t *testing.T) {
 
 			change(s, &r)
 			again := must(o.Open(r))
-			missed := again.Hold.ReadBack(again.Hold.Position(), 2, 1<<20)
+			_, missed := again.Hold.ReadBack(again.Hold.Progress(), 2, 1<<20)
 			if want := name == "nothing"; again.Resumed != want || (len(missed) == 1) != want || len(missed) > 1 {
 				t.Errorf("with %s: resumed is %t, and it may read %d messages", name, again.Resumed, len(missed))
 			}

@@ -48,6 +48,15 @@ type opening struct {
 	Terms   terms  `json:"terms"`
 }
 
+// start returns the messages that the subscription does not need when it begins.
+func (o *opening) start(r *Request) broker.Progress {
+	p := broker.Progress{After: o.Terms.Start}
+	if o.Resumed {
+		p.Handled = r.Place.Handled
+	}
+	return p
+}
+
 // Ticket returns what the subscriber needs in order to continue. expires is that of its token, or zero. With owed,
 // it gets the retained messages again.
 func (s *Subscription) Ticket(standing string, expires time.Time, owed bool) []byte {
@@ -72,5 +81,5 @@ func (s *Subscription) Lost() bool {
 	}
 }
 
-// End releases the hold. The queue owner keeps the messages after it for the length of the absence.
+// End releases the hold. The queue owner keeps what it needs for the length of the absence.
 func (s *Subscription) End(absence broker.Absence) { s.end(absence) }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/positions"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
@@ -22,11 +23,16 @@ type call struct {
 	Applied int      `json:"applied,omitempty"` // bytes of batches
 }
 
-// A need says that the node's subscribers need the messages after a position.
+// A need says that the node's subscribers need the messages after a position, except for the handled ones.
 type need struct {
-	History uint64 `json:"history"`
-	After   uint64 `json:"after"`
+	History uint64           `json:"history"`
+	After   uint64           `json:"after"`
+	Handled positions.Ranges `json:"handled,omitempty"`
 }
+
+func needOf(history uint64, p broker.Progress) need { return need{history, p.After, p.Handled} }
+
+func (n *need) progress() broker.Progress { return broker.Progress{After: n.After, Handled: n.Handled} }
 
 // A fetch asks for older messages.
 type fetch struct {
@@ -44,6 +50,7 @@ type leave struct {
 // A reply answers a call, as JSON. Messages follow it in the same record.
 type reply struct {
 	Opening *opening `json:"opening,omitempty"` // nil if the queue owner's service must decide
+	At      []uint64 `json:"at,omitempty"`      // the positions of fetched messages
 	Full    bool     `json:"full,omitempty"`    // the dead-letter queue has no room
 	Failed  bool     `json:"failed,omitempty"`  // the dead letter was refused for good
 }

@@ -28,6 +28,11 @@ test("a tracker agrees with a set of the handled positions", () => {
         }
         assert.equal(tracker.begin(job({ place: { history, after: position, ticket: "ticket" } })), false, where);
         for (let settled = 0; settled <= position; settled++) handled.add(settled);
+      } else if (random.below(10) === 0) {
+        const length = random.below(6);
+        tracker.begin(job({ place: { history, after: 0, handled: [position, length, 2, 0], ticket: "ticket" } }));
+        for (let settled = position; settled <= position + length; settled++) handled.add(settled);
+        handled.add(position + length + 2);
       } else {
         const needed = tracker.begin(job({ position }));
         assert.equal(needed, !handled.has(position), where);
@@ -37,7 +42,10 @@ test("a tracker agrees with a set of the handled positions", () => {
       }
       after = 0;
       while (handled.has(after + 1)) after++;
-      assert.deepEqual(tracker.place, { history, after, ticket: "ticket" }, where);
+      const later = [...handled].filter((p) => p > after).sort((a, b) => a - b);
+      const ends = later.flatMap((p) => [p - 1, p + 1].filter((next) => !handled.has(next)).map(() => p));
+      const ranges = ends.map((end, i) => end - (ends[i - 1] ?? 0));
+      assert.deepEqual(tracker.place, { history, after, handled: ranges, ticket: "ticket" }, where);
     }
   }
 });
@@ -48,14 +56,14 @@ test("a tracker has no place before a loss that it was warned of", () => {
   tracker.handled(job({ position: 9 }));
   assert.equal(tracker.place, undefined);
   tracker.begin(job({ place: { history: 7, after: 8, ticket: "next" } }));
-  assert.deepEqual(tracker.place, { history: 7, after: 9, ticket: "next" });
+  assert.deepEqual(tracker.place, { history: 7, after: 9, handled: [], ticket: "next" });
 });
 
 test("a tracker has no place before the ranges that it has had to forget", () => {
   const tracker = trackerAt(0);
-  for (let range = 1; range <= 4096; range++) tracker.handled(job({ position: 2 * range }));
+  for (let range = 1; range <= 2 ** 17; range++) tracker.handled(job({ position: 2 * range }));
   assert.equal(tracker.place?.after, 0);
-  tracker.handled(job({ position: 10_000 }));
+  tracker.handled(job({ position: 1_000_000 }));
   assert.equal(tracker.place, undefined);
 });
 

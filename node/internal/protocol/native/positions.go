@@ -57,13 +57,14 @@ func openReading(r *request, cons *consumer, from destinations.Resolution) error
 	}
 	if err == nil {
 		cons.reading = &reading{cons: cons, subscription: subscription, filter: from.Name, moves: r.Moves}
+		cons.reading.ranges = r.Ranges
 	}
 	return err
 }
 
 // collect binds the consumer's new subscription.
 func (r *reading) collect(binding broker.Binding) (err error) {
-	r.cursor, err = r.subscription.Hold.Collect(r.cons.queue, binding, r.scheduleUpdate)
+	r.cursor, err = r.subscription.Hold.Collect(r.cons.queue, binding, r.ranges, r.scheduleUpdate)
 	return err
 }
 

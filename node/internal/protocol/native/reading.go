@@ -21,6 +21,7 @@ type reading struct {
 	filter       string
 	cursor       *broker.Cursor
 	moves        uint64          // see positions.Request
+	ranges       bool            // likewise
 	first        positions.Place // for the answers
 
 	standing string      // what the latest ticket was issued for
@@ -110,16 +111,20 @@ func (r *reading) scheduleUpdate() {
 // update sends a place if the client's is out of date, or in any case with force.
 func (r *reading) update(force bool) {
 	cons := r.cons
-	through, retained := r.cursor.Settled()
+	var ahead positions.Ranges
+	if r.ranges && r.unread.Load() == 0 {
+		ahead = r.cursor.SettledAhead()
+	}
+	through, retained := r.cursor.Settled() // afterwards, so that it has the ranges whose gap closes meanwhile
 	if r.subscription.Lost() { // that has settled messages which the client lacks
 		return
 	}
 	known := r.subscription.Hold.Position()
 	revision := cons.source.ReachedRevision()
 	if cons.source.HasLossAhead() { // a client that went on from behind the loss would never hear of it
-		through = known
+		through, ahead = known, nil
 	}
-	moved := through > known && r.unread.Load() == 0
+	moved := through > known && r.unread.Load() == 0 || len(ahead) > 0
 	lost := revision != r.revision.Load()
 	if !force && !moved && !lost && (retained || !r.needsTicket()) {
 		return
@@ -128,7 +133,9 @@ func (r *reading) update(force bool) {
 	if !lost {
 		revision = 0
 	}
-	r.send(r.place(through, retained), revision)
+	place := r.place(through, retained)
+	place.Handled = ahead
+	r.send(place, revision)
 }
 
 func (r *reading) needsTicket() bool {
@@ -143,7 +150,7 @@ func (r *reading) noteProgress(reached []*positions.Place, settled bool) {
 		return
 	}
 	for _, p := range reached {
-		r.cursor.Told(p.After)
+		r.cursor.Told(p.After, p.Handled)
 		r.unread.Add(-1)
 		r.hasTicket.Store(p.Ticket != nil)
 	}

@@ -29,7 +29,7 @@ func TestDeadLetterOfASubscriberDoesNotComeBack(t *testing.T) {
 			})
 			testbed.Check(t, err)
 			topic := backend.Topic("t")
-			// The subscriber's place cannot pass a delayed message.
+			// A delayed message leaves a gap in what the subscriber has handled.
 			testbed.Check(t, topic.Publish(t.Context(), "reminder", host.Properties{Delay: time.Hour}))
 			testbed.Check(t, topic.Publish(t.Context(), "invalid"))
 			time.Sleep(time.Second)

@@ -12,6 +12,8 @@ export interface Place {
   readonly history: number;
   /** The client needs no message up to this position. */
   readonly after: number;
+  /** Nor these later ones. Each range is how far it begins beyond the previous one, and how far it ends beyond that. */
+  readonly handled?: readonly number[] | undefined;
   /** Proves that it may read the later ones. */
   readonly ticket?: string | undefined;
 }

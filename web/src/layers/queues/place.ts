@@ -2,8 +2,8 @@
 import type { Job, Place } from "./delivered.ts";
 import type { Grant } from "./lease.ts";
 
-// The gaps stay open for as long as a delayed message waits at the node.
-const maxRanges = 4096;
+// The gaps stay open for as long as a delayed message waits at the node. A subscription holds fewer by default.
+const maxRanges = 2 ** 17;
 
 /** Follows what a subscriber has handled. */
 export class PlaceTracker {
@@ -20,7 +20,9 @@ export class PlaceTracker {
 
   get place(): Place | undefined {
     const { ticket } = this;
-    return ticket && this.#after >= this.#unsure ? { history: this.#history, after: this.#after, ticket } : undefined;
+    if (!ticket || this.#after < this.#unsure) return undefined;
+    const handled = this.#ranges.flatMap(([first, last], i, all) => [first - (all[i - 1]?.[1] ?? 0), last - first]);
+    return { history: this.#history, after: this.#after, handled, ticket };
   }
 
   /** The place in an answer serves only until the handler reaches one in the feed. */
@@ -45,15 +47,11 @@ export class PlaceTracker {
   handled({ position }: Job): void {
     if (!position) return;
     const ranges = this.#ranges;
-    const index = this.#countUpTo(position);
-    const previous = ranges[index - 1];
-    if (previous?.[1] === position - 1) previous[1] = position;
-    else ranges.splice(index, 0, [position, position]);
-    this.#advance(0);
+    this.#add(position, position);
     if (ranges.length > maxRanges) this.#unsure = Math.max(this.#unsure, ranges.shift()![1]);
   }
 
-  #reach(epoch: number | undefined, { history, after, ticket }: Place): void {
+  #reach(epoch: number | undefined, { history, after, handled = [], ticket }: Place): void {
     if (history !== this.#history) {
       this.#after = 0;
       this.#unsure = 0;
@@ -62,19 +60,34 @@ export class PlaceTracker {
     this.#epoch = epoch;
     this.#history = history;
     this.ticket = ticket;
-    this.#advance(after);
+    this.#add(0, after);
+    for (let i = 0, last = 0; i < handled.length; i += 2) {
+      const first = last + handled[i]!;
+      last = first + handled[i + 1]!;
+      this.#add(first, last);
+    }
   }
 
-  #advance(after: number): void {
+  #add(first: number, last: number): void {
     const ranges = this.#ranges;
-    this.#after = Math.max(this.#after, after);
-    while (ranges[0] && ranges[0][0] <= this.#after + 1) this.#after = Math.max(this.#after, ranges.shift()![1]);
+    let start = this.#countUpTo(first);
+    const end = this.#countUpTo(last + 1);
+    const previous = ranges[start - 1];
+    if (previous && previous[1] >= first - 1) start--;
+    const merged: [number, number] =
+      start < end ? [Math.min(first, ranges[start]![0]), Math.max(last, ranges[end - 1]![1])] : [first, last];
+    ranges.splice(start, end - start, merged);
+    if (merged[0] <= this.#after + 1) this.#after = Math.max(this.#after, ranges.shift()![1]);
   }
 
-  // How many ranges begin at or before a position. That is nearly always all of them.
+  // How many ranges begin at or before a position.
   #countUpTo(position: number): number {
-    let count = this.#ranges.length;
-    while (count > 0 && this.#ranges[count - 1]![0] > position) count--;
-    return count;
+    let low = 0;
+    for (let high = this.#ranges.length; low < high;) {
+      const middle = (low + high) >> 1;
+      if (this.#ranges[middle]![0] > position) high = middle;
+      else low = middle + 1;
+    }
+    return low;
   }
 }
