@@ -123,6 +123,17 @@ func (b *Memory) Sweep() {
 	ts.sweepAddresses(now)
 }
 
+// HasName reports whether an address has a name, or a subscription has it as its filter.
+func (b *Memory) HasName(name string, pattern bool) bool {
+	ts := b.tables()
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	exists := func(routing address.Routing) bool {
+		return ts.addresses.find(address.Destination{Routing: routing, Name: name}) != nil
+	}
+	return exists(address.Anycast) || exists(address.Multicast) || ts.index.find(name, pattern, ts.syntax) != nil
+}
+
 // Queue implements Broker.
 func (b *Memory) Queue(d address.Destination) (Queue, error) {
 	if d.Host != "" {

@@ -15,6 +15,9 @@ var errSlash = errors.New(`write a slash within a word as \/`)
 // readPattern returns the canonical form of a configured pattern. It refuses patterns in another syntax, which would
 // match nothing and so leave a restriction without effect. A backslash marks such a character as literal.
 func readPattern(pattern string, s address.Syntax) (string, error) {
+	if hasTooManyWords(pattern, s) {
+		return "", configError("CONFIG_MATCH_INVALID", fmt.Sprintf("%.60s...", pattern), "%v", errTooManyWords)
+	}
 	canonical, err := readWords(pattern, s)
 	if errors.Is(err, errSlash) {
 		err = adviseOnSlashes(pattern, s)

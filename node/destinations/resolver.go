@@ -109,7 +109,7 @@ func (r *Resolver) Qualify(transport, name string) string { return r.QualifyFor(
 func (r *Resolver) QualifyFor(user *User, transport, name string) string {
 	rules := r.rules.Load()
 	t := rules.transports[transport]
-	d, err := t.dialect.Read(name)
+	d, err := r.parse(t, name)
 	if err != nil {
 		return name
 	}
@@ -154,7 +154,7 @@ func (r *Resolver) UnqualifyFor(user *User, transport, uri string) string {
 // Read parses a name without looking it up or creating anything.
 func (r *Resolver) Read(transport, name string) (address.Reading, error) {
 	rules := r.rules.Load()
-	d, err := rules.transports[transport].dialect.Read(name)
+	d, err := r.parse(rules.transports[transport], name)
 	if rules.aliases[d.Host] {
 		d.Host = ""
 	}
@@ -227,7 +227,7 @@ func (r *Resolver) Resolve(request Request) (Resolution, error) {
 
 // locate determines the host and routing type of a request's destination. It creates nothing.
 func (r *Resolver) locate(rules *rules, t *transport, request *Request) (Resolution, error) {
-	res, err := rules.read(t, request)
+	res, err := r.read(rules, t, request)
 	if err != nil || res.Effect == Relay {
 		return res, err
 	}
@@ -259,8 +259,8 @@ func (r *Resolver) locate(rules *rules, t *transport, request *Request) (Resolut
 	return res, nil
 }
 
-// read parses and validates a request's name and type, without looking at which addresses exist.
-func (rules *rules) read(t *transport, request *Request) (res Resolution, err error) {
+// read parses and validates a request's name and type.
+func (r *Resolver) read(rules *rules, t *transport, request *Request) (res Resolution, err error) {
 	said, ok := readRouting(request.Type)
 	if request.Type != "" && !ok {
 		return res, refuse(address.MalformedName, "bad-type")
@@ -278,7 +278,7 @@ func (rules *rules) read(t *transport, request *Request) (res Resolution, err er
 		res.Effect = Relay
 		return res, nil
 	}
-	if res.Reading, err = t.dialect.Read(request.Name); err != nil {
+	if res.Reading, err = r.parse(t, request.Name); err != nil {
 		return res, err
 	}
 	if res.Routing != address.Unrouted && said != address.Unrouted && res.Routing != said {

@@ -14,7 +14,7 @@ func (r *Resolver) Matcher(pattern string) (func(address.Destination) bool, erro
 		return func(address.Destination) bool { return true }, nil
 	}
 	rules := r.rules.Load()
-	wanted, err := rules.transports[Native].dialect.Read(pattern)
+	wanted, err := r.parse(rules.transports[Native], pattern)
 	if err != nil {
 		return nil, err
 	}

@@ -28,6 +28,9 @@ func parse(text string) (ast.Node, error) {
 			return nil, errorAt(t.Position.Line, "a second YAML document starts here; remove this line")
 		}
 	}
+	if err := checkNesting(tokens); err != nil {
+		return nil, err
+	}
 	file, err := parser.Parse(tokens, 0)
 	if syntax, ok := errors.AsType[yaml.Error](err); ok && syntax.GetToken() != nil {
 		line := syntax.GetToken().Position.Line

@@ -37,6 +37,8 @@ type value struct {
 	style   style
 	items   []*value
 	entries []entry
+
+	depth, size int // with all that its aliases stand for
 }
 
 type entry struct {
@@ -46,8 +48,9 @@ type entry struct {
 
 // treeBuilder turns the parser's syntax tree into values.
 type treeBuilder struct {
-	variables variables
-	anchors   map[string]value
+	variables  variables
+	anchors    map[string]value
+	repeatable int // how many more bytes aliases may stand for
 }
 
 func readTree(data []byte) (*value, error) {
@@ -55,7 +58,7 @@ func readTree(data []byte) (*value, error) {
 	if err != nil {
 		return nil, errorAt(1, "%v", err)
 	}
-	b := treeBuilder{anchors: map[string]value{}}
+	b := treeBuilder{anchors: map[string]value{}, repeatable: minRepeated + maxRepeatFactor*min(len(text), 16<<20)}
 	root, err := parse(b.variables.maskColons(b.variables.mask(string(text))))
 	if err != nil {
 		return nil, err
@@ -64,6 +67,18 @@ func readTree(data []byte) (*value, error) {
 }
 
 func (b *treeBuilder) build(node ast.Node) (*value, error) {
+	v, err := b.convert(node)
+	if err != nil {
+		return nil, err
+	}
+	v.measure()
+	if v.depth > maxDepth {
+		return nil, errTooDeep(v.line)
+	}
+	return v, nil
+}
+
+func (b *treeBuilder) convert(node ast.Node) (*value, error) {
 	if node == nil {
 		return &value{kind: null}, nil
 	}
@@ -81,6 +96,9 @@ func (b *treeBuilder) build(node ast.Node) (*value, error) {
 		v, ok := b.anchors[n.Value.GetToken().Value]
 		if !ok {
 			return nil, errorAt(line, "unknown YAML alias %.60q; %s", "*"+n.Value.GetToken().Value, quoteHint)
+		}
+		if b.repeatable -= v.size; b.repeatable < 0 {
+			return nil, errorAt(line, "the aliases repeat more than %d times the size of the file", maxRepeatFactor)
 		}
 		return &v, nil
 	case *ast.TagNode:
