@@ -12,14 +12,14 @@ import (
 // blocked list, or a group's aside list.
 //
 // A message is blocked if its group is assigned to a consumer without credit, so that dispatch does not pass over it
-// repeatedly. A message is set aside if its group is at the consumer's GroupLimit (groups.go). Within a group, messages
+// repeatedly. A message is set aside if its group is at the consumer's GroupLimit (aside.go). Within a group, messages
 // that are set aside precede blocked ones, which precede those in the waiting list.
 type backlog struct {
 	q                     *queue
 	waiting               priorityList         // ready for delivery, with placeholders for pages
 	backoff               priorityList         // in redelivery backoff, or waiting for the dead-letter queue
 	blocked, blockedBytes int                  // totals of the consumers' blocked lists
-	groups                []*heldGroup         // the groups that have messages set aside
+	groups                *asideGroups         // nil unless messages are set aside
 	aside                 int                  // the messages and placeholders in the groups' aside lists
 	bytes                 int                  // the size of the waiting messages that are in memory
 	latest                map[string]*Delivery // the waiting message for each last-value key
@@ -32,7 +32,6 @@ func (bl *backlog) resident() int                      { return bl.bytes }
 func (bl *backlog) size() int                          { return bl.bytes + bl.q.pager.size() }
 func (bl *backlog) hasFailed() bool                    { return bl.backoff.count > 0 }
 func (bl *backlog) failedCount() int                   { return bl.backoff.count }
-func (bl *backlog) groupsWithAside() []*heldGroup      { return bl.groups }
 func (bl *backlog) asideCount() int                    { return bl.aside }
 func (bl *backlog) withLastValue(m *Message) *Delivery { return bl.latest[bl.q.options.lastValueOf(m)] }
 
@@ -92,7 +91,7 @@ func (bl *backlog) enqueuePagedOut(desc *descriptor) {
 // add adds a numbered message that no consumer holds. It does not dispatch.
 func (bl *backlog) add(d *Delivery) {
 	bl.link(d)
-	bl.tally(d.Message, 1)
+	bl.tally(d, 1)
 	bl.indexLastValue(d)
 }
 
@@ -107,9 +106,13 @@ func (bl *backlog) indexLastValue(d *Delivery) {
 }
 
 // tally adds a message to (sign 1) or subtracts it from (sign -1) the totals of waiting messages.
-func (bl *backlog) tally(m *Message, sign int) {
-	bl.bytes += sign * m.size()
-	bl.q.expiry.tally(!m.Expires.IsZero(), sign)
+func (bl *backlog) tally(d *Delivery, sign int) {
+	bl.bytes += sign * d.Message.size()
+	if sign < 0 {
+		bl.q.expiry.forget(d)
+	} else {
+		bl.q.expiry.watch(d)
+	}
 }
 
 // link inserts a message in order into the list where it belongs: aside, blocked or waiting.
@@ -136,7 +139,7 @@ func (bl *backlog) link(d *Delivery) {
 // take removes a waiting message from the backlog. It does not release the message's charge.
 func (bl *backlog) take(d *Delivery) {
 	bl.unlink(d)
-	bl.tally(d.Message, -1)
+	bl.tally(d, -1)
 	if v := bl.q.options.lastValueOf(d.Message); v != "" && bl.latest[v] == d {
 		delete(bl.latest, v)
 	}
@@ -193,8 +196,8 @@ func (bl *backlog) all() []*Delivery {
 		return all
 	}
 	all = bl.backoff.appendTo(all)
-	for _, g := range bl.groups {
-		all = g.aside.appendTo(all)
+	for _, entry := range bl.groups.ranked() {
+		all = entry.item.aside.appendTo(all)
 	}
 	for _, c := range bl.q.consumers.active() {
 		all = c.blocked.appendTo(all)
@@ -205,10 +208,7 @@ func (bl *backlog) all() []*Delivery {
 
 // oldest returns the waiting message that arrived first, regardless of priority.
 func (bl *backlog) oldest() *Delivery {
-	first := bl.backoff.oldest(bl.waiting.oldest(nil))
-	for _, g := range bl.groups {
-		first = g.aside.oldest(first)
-	}
+	first := bl.backoff.oldest(bl.waiting.oldest(bl.groups.oldest()))
 	if bl.blocked > 0 {
 		for _, c := range bl.q.consumers.active() {
 			first = c.blocked.oldest(first)
@@ -268,14 +268,29 @@ func (bl *backlog) end() {
 }
 
 // firstUnread returns the first message or placeholder beyond a position.
-func (bl *backlog) firstUnread(at *Position) (d *Delivery) {
-	d = bl.firstUnreadIn(nil, at)
-	for _, g := range bl.groups {
-		if other := bl.firstUnreadIn(g, at); other != nil && (d == nil || deliveryOrder(other, d) < 0) {
-			d = other
-		}
+func (bl *backlog) firstUnread(at *Position) *Delivery {
+	return earlier(bl.firstUnreadAside(at), bl.firstUnreadOutsideGroups(at))
+}
+
+// firstUnreadWithKey is firstUnread, but leaves out what is set aside under another Message.OrderKey.
+func (bl *backlog) firstUnreadWithKey(key string, at *Position) *Delivery {
+	d := bl.firstUnreadOutsideGroups(at)
+	for _, g := range bl.groups.withKey(key) {
+		d = earlier(d, bl.firstUnreadIn(g, at))
 	}
-	d = at.next(&bl.backoff, d)
+	return d
+}
+
+// earlier returns the first of two deliveries. Either may be nil.
+func earlier(a, b *Delivery) *Delivery {
+	if a == nil || b != nil && deliveryOrder(b, a) < 0 {
+		return b
+	}
+	return a
+}
+
+func (bl *backlog) firstUnreadOutsideGroups(at *Position) *Delivery {
+	d := at.next(&bl.backoff, bl.firstUnreadIn(nil, at))
 	if bl.blocked > 0 {
 		for _, c := range bl.q.consumers.active() {
 			d = at.next(&c.blocked, d)
@@ -295,7 +310,7 @@ func (bl *backlog) firstUnreadIn(g *heldGroup, at *Position) (d *Delivery) {
 func (bl *backlog) park(d *Delivery) {
 	d.backoff = parkedMark
 	bl.backoff.insert(d)
-	bl.tally(d.Message, 1)
+	bl.tally(d, 1)
 }
 
 // supersede drops the waiting message that has the same last-value key as the returned message d. If the waiting
@@ -336,7 +351,7 @@ func (bl *backlog) evict(d *Delivery, why drops.Reason) {
 
 func (bl *backlog) backOff(d *Delivery, pause time.Duration) {
 	bl.backoff.insert(d)
-	bl.tally(d.Message, 1)
+	bl.tally(d, 1)
 	bl.indexLastValue(d)
 	d.backoff = time.AfterFunc(pause, func() {
 		bl.q.mu.Lock()

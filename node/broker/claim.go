@@ -1,6 +1,11 @@
 package broker
 
-import "weak"
+import (
+	"math"
+	"strings"
+	"time"
+	"weak"
+)
 
 // A Claim identifies a message that a consumer has lost, although its handler may still finish. It keeps neither the
 // message nor its queue in memory. The zero Claim matches nothing.
@@ -8,6 +13,7 @@ type Claim struct {
 	queue             weak.Pointer[queue]
 	number, since     uint64
 	priority, attempt int
+	orderKey          string
 }
 
 // Claim returns the claim to a delivery that is not yet settled.
@@ -16,7 +22,7 @@ func (d *Delivery) Claim() Claim {
 	if !isLocal {
 		return Claim{}
 	}
-	return Claim{weak.Make(q), d.number, d.since, d.Message.Priority(), d.Attempt}
+	return Claim{weak.Make(q), d.number, d.since, d.Message.Priority(), d.Attempt, strings.Clone(d.Message.OrderKey())}
 }
 
 // A withdrawer is a Receiver that can drop a delivery which it has not passed on. Withdraw is called like Deliver.
@@ -78,14 +84,23 @@ func (cl Claim) Resume(successor Consumer) *Delivery {
 func (cl Claim) waiting(q *queue) *Delivery {
 	var at Position
 	for priority := range at {
-		at[priority] = q.lastNumber
+		at[priority] = math.MaxUint64
 	}
 	at[cl.priority] = cl.number - 1
-	d, _ := at.read(q, &ConsumerOptions{}, cl.number) // fails only if the journal has stopped
-	if !cl.matches(d) {
-		return nil
+	for {
+		switch d := q.backlog.firstUnreadWithKey(cl.orderKey, &at); {
+		case d == nil || d.number != cl.number:
+			return nil
+		case d.page != nil:
+			if err := q.loader.load(d, false); err != nil { // the journal has stopped
+				return nil
+			}
+		case cl.matches(d) && !d.Message.expired(time.Now()):
+			return d
+		default:
+			return nil
+		}
 	}
-	return d
 }
 
 func (cl Claim) held(q *queue) *Delivery {

@@ -16,11 +16,13 @@ type consumer struct {
 	credit    int
 	held      priorityList
 	heldBytes int
-	scan      *scan                 // nil if the consumer takes every message
-	blocked   priorityList          // messages of the consumer's groups that wait until it can take them
-	groups    map[string]*heldGroup // by groupKey; empty unless the consumer limits groups
-	closed    bool
-	suspended bool
+	scan      *scan        // nil if the consumer takes every message
+	blocked   priorityList // messages of the consumer's groups that wait until it can take them
+	consumerGroups
+	turn       uint64 // when it was last chosen; see dispatcher.choose
+	creditSlot slot   // in consumerSet.credited
+	closed     bool
+	suspended  bool
 }
 
 // Consume implements Queue.
@@ -127,17 +129,12 @@ func (c *consumer) Retire() {
 	q := c.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	kept := map[uint32]bool{}
-	for _, d := range c.held.appendTo(nil) {
-		if d.Message.Group != "" {
-			kept[groupOf(d.Message.Group)] = true
-		}
-	}
+	kept := c.heldBuckets()
 	if len(kept) == 0 {
 		c.suspended = true
 		q.consumers.detach(c)
 	} else {
-		q.consumers.release(c, kept)
+		q.consumers.release(c, func(bucket uint32) bool { return kept[bucket] }, c.groupsWithAside())
 	}
 	q.dispatcher.update()
 }
@@ -175,10 +172,8 @@ func (c *consumer) awaited() *Delivery {
 	for ; c.scan != nil && c.scan.searching; next = q.dispatcher.deliver() {
 		c.scan.catchUp()
 	}
-	for _, g := range q.backlog.groupsWithAside() {
-		if placeholder := g.wantedPage(); placeholder != nil && g.consumer == c {
-			return placeholder
-		}
+	if placeholder := c.wantedPage(); placeholder != nil {
+		return placeholder
 	}
 	switch {
 	case c.credit == 0 || c.options.revoked() || c.standsBy():

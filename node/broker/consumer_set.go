@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"iter"
 	"maps"
 	"slices"
@@ -10,13 +11,13 @@ import (
 	"github.com/hyroute/hyroute/node/internal/storage/journal"
 )
 
-// A consumerSet holds a queue's consumers, and counts those with credit.
+// A consumerSet holds a queue's consumers, and ranks those with credit.
 type consumerSet struct {
 	q         *queue
 	attached  []*consumer        // the consumers that are not suspended, highest priority first
 	members   map[*consumer]bool // all consumers, including suspended ones
 	scans     []*scan            // the scans of the attached consumers that do not take every message
-	credited  int                // how many consumers have credit
+	credited  ranking[*consumer] // those with credit, by priority and then by turn
 	exclusive bool
 }
 
@@ -25,7 +26,7 @@ func newConsumerSet(q *queue) consumerSet { return consumerSet{q: q} }
 func (cs *consumerSet) active() []*consumer { return cs.attached }
 func (cs *consumerSet) selective() []*scan  { return cs.scans }
 func (cs *consumerSet) count() int          { return len(cs.members) }
-func (cs *consumerSet) withCredit() int     { return cs.credited }
+func (cs *consumerSet) withCredit() int     { return len(cs.credited) }
 
 func (cs *consumerSet) all() iter.Seq[*consumer] { return maps.Keys(cs.members) }
 
@@ -72,7 +73,8 @@ func (cs *consumerSet) remove(c *consumer) {
 // end closes the consumers of a deleted queue, and drops their unsettled messages.
 func (cs *consumerSet) end() {
 	for c := range cs.members {
-		c.credit = 0
+		cs.spend(c, c.credit)
+		c.buckets = nil
 		c.closed = true
 		cs.q.resources.budget.Release(budget.Clients, c.options.cost())
 		for d := c.held.first(); d != nil; d = c.held.first() {
@@ -86,14 +88,19 @@ func (cs *consumerSet) end() {
 	cs.attached = nil
 	cs.members = nil
 	cs.scans = nil
-	cs.credited = 0
 }
 
 func (cs *consumerSet) grant(c *consumer, credit int) {
-	if c.credit == 0 {
-		cs.credited++
-	}
 	c.credit += credit
+	if c.credit == credit {
+		cs.rank(c)
+		c.reviewResuming()
+	}
+}
+
+// rank puts a consumer that has credit at its place among the others. One that was never chosen comes first.
+func (cs *consumerSet) rank(c *consumer) {
+	cs.credited.set(c, &c.creditSlot, rank{^int64(c.options.Priority), cmp.Or(c.turn, c.serial)})
 }
 
 func (cs *consumerSet) attach(c *consumer) {
@@ -102,7 +109,7 @@ func (cs *consumerSet) attach(c *consumer) {
 		at--
 	}
 	if cs.q.options.firstOnly && at == 0 && len(cs.attached) > 0 {
-		cs.q.backlog.restoreAside(cs.attached[0])
+		cs.q.backlog.restoreAside(cs.attached[0].groupsWithAside())
 	}
 	cs.attached = slices.Insert(cs.attached, at, c)
 	if c.scan != nil {
@@ -122,14 +129,15 @@ func (cs *consumerSet) detach(c *consumer) {
 		cs.scans = slices.DeleteFunc(cs.scans, func(s *scan) bool { return s == c.scan })
 		c.scan.restart()
 	}
-	cs.release(c, nil)
+	cs.release(c, func(uint32) bool { return false }, c.groupsWithAside())
 }
 
 // release is the part of detach that frees a consumer's credit and groups, except the groups in the kept buckets.
-func (cs *consumerSet) release(c *consumer, kept map[uint32]bool) {
+// restored must include the other groups that have messages set aside.
+func (cs *consumerSet) release(c *consumer, kept func(bucket uint32) bool, restored []*heldGroup) {
 	cs.spend(c, c.credit)
 	cs.q.dispatcher.releaseGroups(c, kept)
-	cs.q.backlog.restoreAside(c)
+	cs.q.backlog.restoreAside(restored)
 	for d := c.blocked.last(); d != nil; d = c.blocked.last() {
 		cs.q.backlog.unlink(d)
 		cs.q.backlog.link(d)
@@ -139,7 +147,8 @@ func (cs *consumerSet) release(c *consumer, kept map[uint32]bool) {
 func (cs *consumerSet) spend(c *consumer, credit int) int {
 	c.credit -= credit
 	if c.credit == 0 && credit > 0 {
-		cs.credited--
+		cs.credited.remove(&c.creditSlot)
+		c.reviewResuming()
 	}
 	return credit
 }

@@ -85,10 +85,10 @@ type decliner struct {
 const declinerCost = 16
 
 // Decline marks a delivery so that, once it is returned, only other consumers get the message.
-func (d *Delivery) Decline() { d.declined.Store(true) }
+func (d *Delivery) Decline() { d.marks.Or(declinedMark) }
 
 // WasDeclined reports whether Decline was called.
-func (d *Delivery) WasDeclined() bool { return d.declined.Load() }
+func (d *Delivery) WasDeclined() bool { return d.marks.Load()&declinedMark != 0 }
 
 // exclude prevents this consumer from receiving a message that is about to be requeued.
 func (c *consumer) exclude(d *Delivery) {

@@ -66,6 +66,17 @@ func (h *dueHeap[T]) Pop() any {
 	return x
 }
 
+// first returns up to n items that are due first.
+func (h *dueHeap[T]) first(n int) (items []T) {
+	for len(items) < n && len(*h) > 0 {
+		items = append(items, heap.Pop(h).(T))
+	}
+	for _, item := range items {
+		heap.Push(h, item)
+	}
+	return items
+}
+
 // Len returns the number of delayed messages, in memory and on disk.
 func (s *schedule) Len() int    { return len(s.pending) + s.pagedOut }
 func (s *schedule) onDisk() int { return s.pagedOut }
@@ -208,10 +219,10 @@ func (s *schedule) peek(n int) (first []*Message, err error) {
 		slices.SortFunc(all, func(a, b candidate) int { return a.compare(b.dueTime) })
 		all = all[:min(n, len(all))]
 	}
-	for _, d := range s.sorted()[:min(n, len(s.pending))] {
+	for _, d := range s.pending.first(n) {
 		all = append(all, candidate{dueTime: d.due(), message: d.Message})
 	}
-	for _, p := range s.pages {
+	for _, p := range s.pages.first(n) {
 		for desc := range p.descriptors() {
 			all = append(all, candidate{
 				dueTime: desc.due(), id: desc.content.ID, size: desc.size, retained: desc.retained,

@@ -19,11 +19,11 @@ const minBlocked = 64 << 10
 // credit. It is set aside, in its group's list, while the group may get no further message (see heldGroup.atLimit).
 type dispatcher struct {
 	q      *queue
-	turn   int                    // the round-robin index of the next consumer
+	turn   uint64                 // of the consumer that was chosen last; above the serial of any consumer
 	groups map[uint32][]*consumer // the consumers that message groups are assigned to, by groupOf bucket
 }
 
-func newDispatcher(q *queue) dispatcher { return dispatcher{q: q} }
+func newDispatcher(q *queue) dispatcher { return dispatcher{q: q, turn: 1 << 63} }
 
 func (dp *dispatcher) end() { dp.groups = nil }
 
@@ -118,33 +118,30 @@ func (dp *dispatcher) choose(d *Delivery) *consumer {
 	if c := dp.groupConsumer(d); c != nil {
 		return c
 	}
-	candidates := dp.q.consumers.active()
-	if dp.q.options.firstOnly {
-		candidates = dp.q.consumers.active()[:1]
-	}
-	var best *consumer
-	at := 0
-	for i := range candidates {
-		k := (dp.turn + i) % len(candidates)
-		c := candidates[k]
-		if c.credit == 0 || c.scan != nil && c.scan.match != d || c.options.revoked() {
+	consumers := &dp.q.consumers
+	var best *ranked[*consumer]
+	for i := range consumers.credited {
+		entry := &consumers.credited[i]
+		c := entry.item
+		if c.scan != nil && c.scan.match != d || c.standsBy() || c.options.revoked() {
 			continue
 		}
-		if best == nil || c.options.Priority > best.options.Priority {
-			best = c
-			at = k
-			// active is sorted by priority, so no later consumer is better.
-			if c.options.Priority == dp.q.consumers.active()[0].options.Priority {
-				break
-			}
+		if best == nil || entry.rank.compare(best.rank) < 0 {
+			best = entry
+		}
+		if i == 0 || dp.q.options.firstOnly { // no other is better
+			break
 		}
 	}
 	if best == nil {
 		return nil
 	}
-	dp.turn = at + 1
-	dp.assignGroup(d, best)
-	return best
+	c := best.item
+	dp.turn++
+	c.turn = dp.turn
+	consumers.rank(c)
+	dp.assignGroup(d, c)
+	return c
 }
 
 // assignGroup gives a consumer the later messages of d's group, if d has one.
@@ -155,6 +152,7 @@ func (dp *dispatcher) assignGroup(d *Delivery, c *consumer) {
 		}
 		bucket := groupOf(group)
 		dp.groups[bucket] = append(dp.groups[bucket], c)
+		c.buckets = append(c.buckets, bucket)
 	}
 }
 
@@ -174,17 +172,19 @@ func (dp *dispatcher) groupConsumer(d *Delivery) *consumer {
 }
 
 // releaseGroups unassigns a consumer's message groups, so that other consumers can take them.
-func (dp *dispatcher) releaseGroups(c *consumer, kept map[uint32]bool) {
+func (dp *dispatcher) releaseGroups(c *consumer, kept func(bucket uint32) bool) {
 	released := false
-	for bucket, holders := range dp.groups {
-		if i := slices.Index(holders, c); i >= 0 && !kept[bucket] {
-			released = true
-			dp.groups[bucket] = slices.Delete(holders, i, i+1)
-			if len(holders) == 1 {
-				delete(dp.groups, bucket)
-			}
+	c.buckets = slices.DeleteFunc(c.buckets, func(bucket uint32) bool {
+		if kept(bucket) {
+			return false
 		}
-	}
+		released = true
+		dp.groups[bucket] = slices.DeleteFunc(dp.groups[bucket], func(holder *consumer) bool { return holder == c })
+		if len(dp.groups[bucket]) == 0 {
+			delete(dp.groups, bucket)
+		}
+		return true
+	})
 	for _, s := range dp.q.consumers.selective() {
 		if released && s.yielded {
 			s.restart()

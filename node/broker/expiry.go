@@ -7,20 +7,35 @@ import (
 	"github.com/hyroute/hyroute/node/internal/wallclock"
 )
 
-// sweepEvery is the minimum interval between the expiry sweeps that a full queue or a full disk triggers. A sweep
-// visits every waiting message.
+// sweepEvery is the minimum interval between the expiry sweeps that a full queue or a full disk triggers.
 const sweepEvery = time.Second
 
 // expiry drops a queue's expired messages.
 type expiry struct {
 	q        *queue
-	expiring int // waiting messages that have an expiry time
+	expiring ranking[*Delivery] // the waiting messages and placeholders that have an expiry time, by that
 	swept    time.Time
 }
 
 func newExpiry(q *queue) expiry { return expiry{q: q} }
 
-func (e *expiry) tally(expires bool, sign int) { e.expiring += sign * int(bit(expires)) }
+// watch takes a message that has begun to wait, or a placeholder whose page has grown.
+func (e *expiry) watch(d *Delivery) {
+	switch expires := d.Message.Expires; {
+	case !expires.IsZero():
+		e.expiring.set(d, &d.expirySlot, steadyRank(expires))
+	case d.page != nil && d.page.expires != 0:
+		e.expiring.set(d, &d.expirySlot, rank{major: d.page.expires})
+	}
+}
+
+func (e *expiry) forget(d *Delivery) { e.expiring.remove(&d.expirySlot) }
+
+// steadyRank is the millisecond of a time, as pages have it, and the nanoseconds within that.
+func steadyRank(t time.Time) rank {
+	steady := wallclock.Steady(t)
+	return rank{steady.UnixMilli(), uint64(steady.Nanosecond() % 1e6)}
+}
 
 func (e *expiry) sweepIfDue() {
 	if now := time.Now(); now.Sub(e.swept) >= sweepEvery {
@@ -30,14 +45,14 @@ func (e *expiry) sweepIfDue() {
 
 // sweep drops the expired waiting messages, and returns how many.
 func (e *expiry) sweep(now time.Time) (dropped int) {
-	if e.expiring == 0 {
+	if len(e.expiring) == 0 {
 		return 0
 	}
 	e.swept = now
-	for _, d := range e.q.backlog.all() {
-		if d.page != nil {
+	for due := steadyRank(now); len(e.expiring) > 0 && e.expiring[0].rank.compare(due) <= 0; {
+		if d := e.expiring[0].item; d.page != nil {
 			dropped += e.sweepPage(d, now)
-		} else if d.Message.expired(now) {
+		} else {
 			e.q.backlog.evict(d, drops.Expired)
 			dropped++
 		}
@@ -45,11 +60,8 @@ func (e *expiry) sweep(now time.Time) (dropped int) {
 	return dropped
 }
 
-// sweepPage drops the expired descriptors of a placeholder, and returns how many.
+// sweepPage drops the expired descriptors of a placeholder, and returns how many. The others move to another page.
 func (e *expiry) sweepPage(placeholder *Delivery, now time.Time) (dropped int) {
-	if p := placeholder.page; p.expires == 0 || p.expires > wallclock.SteadyMilli(now) {
-		return 0
-	}
 	for placeholder.page.count > 0 {
 		if desc := placeholder.page.head(); desc.expired(now) {
 			e.q.backlog.evict(placeholder, drops.Expired)

@@ -17,7 +17,9 @@ func (c *consumer) GiveBack(deliveries []*Delivery) {
 			dead = append(dead, letter)
 		}
 	}
-	q.consumers.release(c, c.busyGroups())
+	held := c.heldBuckets()
+	busy := func(bucket uint32) bool { return held[bucket] || c.pausedIn[bucket] > 0 }
+	q.consumers.release(c, busy, c.groupsBelowLimit())
 	q.loader.settled()
 	q.dispatcher.update()
 	q.mu.Unlock()
@@ -26,18 +28,13 @@ func (c *consumer) GiveBack(deliveries []*Delivery) {
 	}
 }
 
-// busyGroups returns the buckets of the groups that the consumer holds a message of, or has paused.
-func (c *consumer) busyGroups() map[uint32]bool {
-	busy := map[uint32]bool{}
+// heldBuckets returns the buckets of the groups that the consumer holds a message of.
+func (c *consumer) heldBuckets() map[uint32]bool {
+	held := map[uint32]bool{}
 	for _, d := range c.held.appendTo(nil) {
 		if d.Message.Group != "" {
-			busy[groupOf(d.Message.Group)] = true
+			held[groupOf(d.Message.Group)] = true
 		}
 	}
-	for key, g := range c.groups {
-		if g.pause != nil {
-			busy[groupOf(key)] = true
-		}
-	}
-	return busy
+	return held
 }

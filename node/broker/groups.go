@@ -22,6 +22,22 @@ type heldGroup struct {
 	// They precede all other waiting messages of the group.
 	aside      priorityList
 	asideBytes int // the size of the messages in aside that are in memory
+	stuckBytes int // its part of consumerGroups.stuckBytes
+
+	ageSlot, unreadSlot      slot // in asideGroups
+	loadedSlot, pagedOutSlot slot // in consumerGroups
+}
+
+// consumerGroups is what a consumer knows of its message groups.
+type consumerGroups struct {
+	groups map[string]*heldGroup // by groupKey
+	// loaded and pagedOut have the groups that are below their limit and have messages set aside, by the first of those,
+	// which is in memory or on disk.
+	loaded, pagedOut ranking[*heldGroup]
+	buckets          []uint32       // those that dispatcher.groups assigns to it
+	pausedIn         map[uint32]int // the number of paused groups, by groupOf bucket
+	stuckBytes       int            // held of the groups that are at their limit and have messages set aside
+	resumeSlot       slot           // in asideGroups.credited
 }
 
 // OrderKey returns the key within which the message must keep its order: its group, or else its last-value key. It is
@@ -60,7 +76,7 @@ func (c *consumer) countHeld(d *Delivery, sign int) {
 	g.held += sign
 	g.heldBytes += sign * d.charge.size
 	g.retries += sign * int(bit(d.Attempt > 1 || d.resumed))
-	g.forgetIfEmpty()
+	g.review()
 }
 
 // group finds or creates the state of a group.
@@ -82,23 +98,63 @@ func (c *consumer) pauseGroup(key string, pause time.Duration) {
 	if g.pause != nil {
 		return
 	}
+	if c.pausedIn == nil {
+		c.pausedIn = map[uint32]int{}
+	}
+	bucket := groupOf(key)
+	c.pausedIn[bucket]++
 	g.pause = time.AfterFunc(pause, func() {
 		c.queue.mu.Lock()
 		defer c.queue.mu.Unlock()
 		g.pause = nil
-		g.forgetIfEmpty()
+		if c.pausedIn[bucket]--; c.pausedIn[bucket] == 0 {
+			delete(c.pausedIn, bucket)
+		}
+		g.review()
 		c.queue.dispatcher.update()
 	})
+	g.review()
 }
 
-func (g *heldGroup) forgetIfEmpty() {
+// review follows any change of the group, and brings its consumerGroups up to date.
+func (g *heldGroup) review() {
+	c := g.consumer
+	c.stuckBytes -= g.stuckBytes
+	g.stuckBytes = 0
+	switch first := g.aside.first(); {
+	case first == nil || g.atLimit():
+		c.loaded.remove(&g.loadedSlot)
+		c.pagedOut.remove(&g.pagedOutSlot)
+		if first != nil {
+			g.stuckBytes = g.heldBytes
+		}
+	case first.page == nil:
+		c.loaded.set(g, &g.loadedSlot, deliveryRank(first))
+		c.pagedOut.remove(&g.pagedOutSlot)
+	default:
+		c.pagedOut.set(g, &g.pagedOutSlot, deliveryRank(first))
+		c.loaded.remove(&g.loadedSlot)
+	}
+	c.stuckBytes += g.stuckBytes
 	if g.held+g.aside.count == 0 && g.pause == nil {
-		delete(g.consumer.groups, g.key)
+		delete(c.groups, g.key)
+	}
+	c.reviewResuming()
+}
+
+// reviewResuming follows a change of the consumer's credit or groups.
+func (c *consumer) reviewResuming() {
+	switch all := c.queue.backlog.groups; {
+	case c.credit > 0 && len(c.loaded)+len(c.pagedOut) > 0:
+		all.credited.set(c, &c.resumeSlot, rank{minor: c.serial})
+	case c.resumeSlot != 0:
+		all.credited.remove(&c.resumeSlot)
 	}
 }
 
 // atLimit reports whether the consumer must settle one of the group's messages, or wait for a pause, before it gets
 // another. Unsettled messages cannot be paged out, so the consumer's groups share the queue's window as a size limit.
+// A group that has messages set aside notices a change of its share at its next review.
 func (g *heldGroup) atLimit() bool {
 	c := g.consumer
 	if g.retries > 0 || g.pause != nil {
@@ -111,17 +167,38 @@ func (g *heldGroup) atLimit() bool {
 	return g.held > 0 && (g.held >= c.options.GroupLimit || g.heldBytes >= share)
 }
 
-// deliverable reports whether the consumer could take the group's next message now.
-func (g *heldGroup) deliverable() bool {
-	return g.consumer.credit > 0 && !g.atLimit() && !g.consumer.options.revoked()
+// firstDeliverable returns the first of the loaded or pagedOut groups of which the consumer could take a message now.
+func (c *consumer) firstDeliverable(groups ranking[*heldGroup]) *heldGroup {
+	if len(groups) == 0 || c.credit == 0 || c.options.revoked() {
+		return nil
+	}
+	return groups[0].item
 }
 
-// wantedPage returns the placeholder that must be loaded before the consumer can get the group's next message, if any.
-func (g *heldGroup) wantedPage() *Delivery {
-	if d := g.aside.first(); d.page != nil && g.deliverable() {
-		return d
+// wantedPage returns a placeholder that must be loaded before the consumer can get a group's next message, if any.
+func (c *consumer) wantedPage() *Delivery {
+	if g := c.firstDeliverable(c.pagedOut); g != nil {
+		return g.aside.first()
 	}
 	return nil
+}
+
+// groupsWithAside returns all groups of the consumer that have messages set aside.
+func (c *consumer) groupsWithAside() (all []*heldGroup) {
+	for _, g := range c.groups {
+		if g.aside.count > 0 {
+			all = append(all, g)
+		}
+	}
+	return all
+}
+
+// groupsBelowLimit returns those of groupsWithAside that wait only for credit or for the disk.
+func (c *consumer) groupsBelowLimit() (all []*heldGroup) {
+	for _, entry := range slices.Concat(c.loaded, c.pagedOut) {
+		all = append(all, entry.item)
+	}
+	return all
 }
 
 // blockingGroup returns the message's group if the message must be set aside, and otherwise nil.
@@ -134,126 +211,4 @@ func (c *consumer) blockingGroup(d *Delivery) *heldGroup {
 
 // activeBytes returns the size of the consumer's unsettled messages. It excludes groups that are at their limit and
 // have messages set aside, because those groups may be stuck.
-func (c *consumer) activeBytes() int {
-	bytes := c.heldBytes
-	for _, g := range c.queue.backlog.groupsWithAside() {
-		if g.consumer == c && g.atLimit() {
-			bytes -= g.heldBytes
-		}
-	}
-	return bytes
-}
-
-// setAside moves a waiting message to its group's aside list, so that other groups can proceed. It pages the message
-// out if the group has used its share of the window.
-func (bl *backlog) setAside(d *Delivery, g *heldGroup) {
-	bl.unlink(d)
-	bl.linkAside(d, g)
-	window := bl.q.pager.window()
-	afterPage := d.previous != nil && d.previous.page != nil
-	if afterPage || g.asideBytes > window/(2*len(bl.groups)) {
-		bl.q.pager.pageOut(d)
-	}
-}
-
-func (bl *backlog) linkAside(d *Delivery, g *heldGroup) {
-	d.group = g
-	bl.insertBefore(d, bl.q.pager.after(g, d.Message.Priority(), d.number))
-}
-
-// countAside counts a message or placeholder that has joined (1) or left (-1) its group's list.
-func (bl *backlog) countAside(d *Delivery, sign int) {
-	g := d.group
-	bl.aside += sign
-	if d.page == nil {
-		g.asideBytes += sign * d.Message.size()
-	}
-	switch {
-	case g.aside.count == 0:
-		bl.groups = slices.DeleteFunc(bl.groups, func(other *heldGroup) bool { return other == g })
-		g.forgetIfEmpty()
-	case g.aside.count == 1 && sign > 0:
-		bl.groups = append(bl.groups, g)
-	}
-}
-
-// overtakenGroup returns the group of a new or returned message if later ones of that group are already set aside.
-func (bl *backlog) overtakenGroup(d *Delivery) *heldGroup {
-	for _, g := range bl.groups {
-		c := g.consumer
-		if c.options.orderKey(d.Message) != g.key || !precedesEndOf(d, g.aside.last()) || !c.wants(d) {
-			continue
-		}
-		if assigned := bl.q.dispatcher.groupConsumer(d); assigned == nil || assigned == c {
-			return g
-		}
-	}
-	return nil
-}
-
-// precedesEndOf reports whether d comes before other or, if other is a placeholder, before the last message of its
-// page.
-func precedesEndOf(d, other *Delivery) bool {
-	if other.page != nil && d.Message.priority == other.Message.priority {
-		return d.number < other.page.tail().number
-	}
-	return deliveryOrder(d, other) < 0
-}
-
-// restoreAside returns all messages that are set aside for a consumer to the waiting list. It merges the groups in
-// order, which takes one pass over that list and keeps the pages full.
-func (bl *backlog) restoreAside(c *consumer) {
-	var groups []*heldGroup
-	for _, g := range bl.groups {
-		if g.consumer == c {
-			groups = append(groups, g)
-		}
-	}
-	if len(groups) == 0 {
-		return
-	}
-	for _, s := range bl.q.consumers.selective() {
-		s.restart()
-	}
-	byFirst := func(a, b *heldGroup) int { return deliveryOrder(a.aside.first(), b.aside.first()) }
-	slices.SortFunc(groups, byFirst)
-	for len(groups) > 0 {
-		g := groups[0]
-		bl.restore(g.aside.first())
-		groups = slices.Delete(groups, 0, 1)
-		if g.aside.count > 0 {
-			at, _ := slices.BinarySearchFunc(groups, g, byFirst)
-			groups = slices.Insert(groups, at, g)
-		}
-	}
-}
-
-// restore moves a message that was set aside to the waiting list. For a placeholder, it moves the page's first
-// descriptor.
-func (bl *backlog) restore(d *Delivery) {
-	pg := &bl.q.pager
-	if d.page != nil {
-		pg.unpack(d, func(desc *descriptor) { pg.pack(nil, desc, pg.after(nil, desc.priority, desc.number)) })
-		return
-	}
-	bl.unlink(d)
-	bl.insertBefore(d, pg.after(nil, d.Message.Priority(), d.number))
-}
-
-// resumeGroup delivers the earliest deliverable message that was set aside, provided that it precedes before, which may
-// be nil. It reports whether there was such a message. A group whose next message is on disk is skipped until the
-// loader has fetched that message.
-func (dp *dispatcher) resumeGroup(before *Delivery) bool {
-	var first *heldGroup
-	for _, g := range dp.q.backlog.groupsWithAside() {
-		d := g.aside.first()
-		if d.page == nil && (before == nil || deliveryOrder(d, before) < 0) && g.deliverable() {
-			first = g
-			before = d
-		}
-	}
-	if first != nil {
-		dp.handOverUnlessExpired(before, first.consumer)
-	}
-	return first != nil
-}
+func (c *consumer) activeBytes() int { return c.heldBytes - c.stuckBytes }

@@ -95,8 +95,8 @@ func (l *loader) wanted(next *Delivery) *Delivery {
 			all = append(all, s.page)
 		}
 	}
-	for _, g := range q.backlog.groupsWithAside() {
-		if placeholder := g.wantedPage(); placeholder != nil {
+	for _, entry := range q.backlog.groups.consumers() {
+		if placeholder := entry.item.wantedPage(); placeholder != nil {
 			all = append(all, placeholder)
 		}
 	}
@@ -190,7 +190,7 @@ func (l *loader) begin(placeholder *Delivery, lent bool) *load {
 		size = maxAhead / 4
 	}
 	if placeholder.group != nil { // otherwise the groups would page out each other's messages
-		size /= len(l.q.backlog.groupsWithAside())
+		size /= l.q.backlog.groups.count()
 	}
 	for desc := range placeholder.page.descriptors() {
 		ld.ids = append(ld.ids, desc.content.ID)
@@ -282,7 +282,7 @@ func (l *loader) finish(ld *load) error {
 			d := l.fromDescriptor(desc, m, ld.reserved.lent)
 			d.group = placeholder.group
 			q.backlog.insertBefore(d, placeholder)
-			q.backlog.tally(d.Message, 1)
+			q.backlog.tally(d, 1)
 		})
 	}
 	return nil

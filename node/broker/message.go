@@ -119,8 +119,15 @@ type Delivery struct {
 	stored         *storedDelivery        // nil if the delivery is not in the journal
 	page           *page                  // set in a placeholder for messages on disk
 	reason         atomic.Pointer[string] // see Explain
-	seen, declined atomic.Bool
+	marks          atomic.Uint32
+	expirySlot     slot // in expiry.expiring
 }
+
+// The bits of Delivery.marks.
+const (
+	seenMark uint32 = 1 << iota
+	declinedMark
+)
 
 // QoS returns the effective QoS: the message's, capped by the highest QoS among the matched bindings.
 func (d *Delivery) QoS() uint8 {
@@ -136,10 +143,10 @@ func (d *Delivery) QoS() uint8 {
 
 // Seen records that the delivery was sent to the client. If the message returns to the queue, its next delivery has
 // Again set.
-func (d *Delivery) Seen() { d.seen.Store(true) }
+func (d *Delivery) Seen() { d.marks.Or(seenMark) }
 
 // Unseen undoes Seen, for a delivery that did not reach the client after all.
-func (d *Delivery) Unseen() { d.seen.Store(false) }
+func (d *Delivery) Unseen() { d.marks.And(^seenMark) }
 
 // Accept acknowledges the delivery, which removes the message from its queue.
 func (d *Delivery) Accept() { d.Giver.Settle(d, Accepted) }
@@ -149,7 +156,7 @@ func (d *Delivery) Return(failed bool) {
 	if failed {
 		d.Seen()
 	} else {
-		d.seen.Store(false)
+		d.marks.And(^seenMark)
 	}
 	d.Giver.Settle(d, Returned)
 }
@@ -158,7 +165,7 @@ func (d *Delivery) Return(failed bool) {
 func (d *Delivery) Reject() { d.Giver.Settle(d, Rejected) }
 
 // WasSeen reports whether the delivery is marked as Seen.
-func (d *Delivery) WasSeen() bool { return d.seen.Load() }
+func (d *Delivery) WasSeen() bool { return d.marks.Load()&seenMark != 0 }
 
 // WasGivenUp reports whether Return or Reject has ended the message's attempts. Only their caller may ask.
 func (d *Delivery) WasGivenUp() bool { return d.givenUp }

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/hyroute/hyroute/node/budget"
 )
@@ -129,6 +130,7 @@ func (pg *pager) pack(g *heldGroup, desc *descriptor, next *Delivery) {
 		pg.pages++
 	}
 	placeholder.page.push(desc)
+	pg.q.expiry.watch(placeholder)
 	pg.recharge(placeholder.page)
 	pg.tallyPagedOut(g, desc, 1)
 }
@@ -156,9 +158,13 @@ func (pg *pager) unpack(placeholder *Delivery, place func(*descriptor)) {
 	place(&desc)
 	if p.count > 0 {
 		placeholder.number = p.head().number
+		if g := placeholder.group; g != nil {
+			pg.q.backlog.reviewAside(g)
+		}
 		return
 	}
 	pg.q.backlog.unlink(placeholder)
+	pg.q.expiry.forget(placeholder)
 	pg.pages--
 	pg.recharge(p)
 }
@@ -174,7 +180,6 @@ func (pg *pager) tallyPagedOut(g *heldGroup, desc *descriptor, sign int) {
 	}
 	pg.messages += sign
 	pg.bytes += sign * desc.size
-	pg.q.expiry.tally(desc.expires != 0, sign)
 }
 
 // recharge updates the memory budget to a page's current size. The budget cannot refuse that, because the messages were
@@ -216,8 +221,9 @@ func (pg *pager) trim() {
 		return
 	}
 	keep := window
-	groups := pg.q.backlog.groupsWithAside()
-	for _, g := range groups {
+	groups := slices.Clone(pg.q.backlog.groups.ranked())
+	for _, entry := range groups {
+		g := entry.item
 		pg.trimList(&g.aside, window/(2*len(groups)))
 		keep -= g.asideBytes
 	}

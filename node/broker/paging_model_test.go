@@ -234,7 +234,11 @@ func (q *queue) checkPages(t *testing.T) int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	found := pager{q: q, unpageable: q.pager.unpageable}
-	for _, g := range append([]*heldGroup{nil}, q.backlog.groups...) {
+	groups := []*heldGroup{nil}
+	for _, entry := range q.backlog.groups.ranked() {
+		groups = append(groups, entry.item)
+	}
+	for _, g := range groups {
 		var last Position
 		for _, d := range q.backlog.listOf(g).appendTo(nil) {
 			all := []descriptor{{number: d.number, priority: d.Message.Priority()}}

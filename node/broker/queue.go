@@ -122,7 +122,7 @@ func (q *queue) Settle(d *Delivery, how Outcome) {
 	q.mu.Lock()
 	letter := q.unacked.settle(d, how)
 	loaderWaited := q.loader.settled()
-	if loaderWaited || how == Returned || len(q.backlog.groupsWithAside()) > 0 {
+	if loaderWaited || how == Returned || q.backlog.asideCount() > 0 {
 		q.dispatcher.update()
 	}
 	q.mu.Unlock()

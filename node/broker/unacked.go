@@ -45,7 +45,7 @@ func (u *unacked) settle(d *Delivery, how Outcome) *deadLetter {
 	}
 	u.takeBack(d)
 	switch {
-	case how == Returned && d.seen.Load():
+	case how == Returned && d.WasSeen():
 		return u.requeue(d, c, jobblame.Blamed)
 	case how == Returned:
 		return u.requeue(d, c, jobblame.None)
@@ -126,7 +126,7 @@ func (q *queue) deliversOnce(d *Delivery) bool {
 // renew moves a message to a new Delivery, so that the previous consumer cannot settle the next attempt through d.
 func (u *unacked) renew(d *Delivery) *Delivery {
 	next := &Delivery{
-		Message: d.Message, Matched: d.Matched, Attempt: d.Attempt, Again: d.Again || d.seen.Load(), Giver: u.q,
+		Message: d.Message, Matched: d.Matched, Attempt: d.Attempt, Again: d.Again || d.WasSeen(), Giver: u.q,
 		number: d.number, since: d.since, charge: d.charge, decliners: d.decliners, stored: d.stored,
 		suspicion: d.suspicion, position: d.position,
 	}

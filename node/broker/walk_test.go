@@ -63,6 +63,9 @@ func (q *queue) check() (wrong []string) {
 		})
 		for key, g := range c.groups {
 			walkAll("aside", &g.aside, func(d *Delivery) bool { return waits(d) && d.Message.Group == key && d.backoff == nil })
+			if g.aside.count > 0 && c.credit > 0 && !g.atLimit() {
+				wrong = append(wrong, "somebody would take what is set aside")
+			}
 		}
 		if c.credit > 0 {
 			hungry++
@@ -79,6 +82,16 @@ func (q *queue) check() (wrong []string) {
 			wrong = append(wrong, fmt.Sprintf("%s passes one of its group", d.Message.Body))
 		}
 	}
+	expiring := 0
+	var at Position
+	for _, d := range q.backlog.all() {
+		expiring += int(bit(!d.Message.Expires.IsZero()))
+		if q.backlog.firstUnread(&at) != d || q.backlog.oldest().number > d.number {
+			wrong = append(wrong, fmt.Sprintf("the indexes misplace message %d", d.number))
+		}
+		at[d.Message.Priority()] = d.number
+	}
+	expect("expiring", len(q.expiry.expiring), expiring)
 	expect("blocked", q.backlog.blocked, blocked)
 	expect("hungry", q.consumers.withCredit(), hungry)
 	expect("bytes", q.backlog.size(), bytes)
@@ -180,7 +193,7 @@ func stroll(t *testing.T, seed uint64, parameters string) {
 		func(*worker) { tell(message(), message(), message()) },
 		func(*worker) {
 			w := &worker{}
-			o := ConsumerOptions{Priority: r.IntN(2)}
+			o := ConsumerOptions{Priority: r.IntN(2), RetriesAlone: seed%4 >= 2}
 			if extended {
 				o.Selector = selecting(t, []string{"", "n = 0", "n < 2", "n > 0"}[r.IntN(4)])
 			}

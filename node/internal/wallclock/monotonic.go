@@ -15,11 +15,14 @@ func pin(t, now time.Time) time.Time {
 }
 
 // SteadyMilli is like t.UnixMilli, but leaves out the steps since the process began. The result must not be stored.
-func SteadyMilli(t time.Time) int64 {
+func SteadyMilli(t time.Time) int64 { return Steady(t).UnixMilli() }
+
+// Steady is SteadyMilli with all digits.
+func Steady(t time.Time) time.Time {
 	if !monotonic(t) {
 		t = pin(t, time.Now())
 	}
-	return epoch.Add(t.Sub(epoch)).UnixMilli()
+	return epoch.Add(t.Sub(epoch))
 }
 
 // Current returns the moment t by the system clock as it is set now. It changes only a t with a monotonic reading.
