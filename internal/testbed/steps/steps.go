@@ -1,4 +1,4 @@
-// Package steps counts work without a clock. The endurance test compiles a copy of the product that calls Take in the
+// Package steps counts work without a clock. Package overlay makes a copy of the product that calls Take in the
 // body of each loop and function literal, so that a search through a growing table shows on any machine.
 package steps
 

@@ -67,5 +67,5 @@ var shortRetention = []bound{
 
 // This is a unit test, so that whoever renames or moves a bound learns it at once.
 func TestEachBoundMatchesTheSource(t *testing.T) {
-	readSources().shrink(t, slices.Concat(smallCaches, shortRetention))
+	shrink(t, readSources(), slices.Concat(smallCaches, shortRetention))
 }
