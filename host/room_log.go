@@ -11,6 +11,7 @@ import (
 	"github.com/hyroute/hyroute/host/internal/rooms"
 	"github.com/hyroute/hyroute/host/internal/rooms/stored"
 	"github.com/hyroute/hyroute/internal/roomwire"
+	"github.com/hyroute/hyroute/internal/sendbatch"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
@@ -135,13 +136,23 @@ func (l *RoomLog) Pending() int { return l.log.Pending() }
 // takes, of at most 8 MiB. Readers get each entry once, even if it has to be sent again. If ctx ends during the wait,
 // the entries are still sent. If some entries are refused, the others may be stored.
 func (l *RoomLog) Append(ctx context.Context, values ...any) (err error) {
+	var batch *sendbatch.Batch
+	if len(values) == 1 {
+		if batch, _ = values[0].(*sendbatch.Batch); batch != nil {
+			values = batch.Values
+		}
+	}
 	encoded := make([]stored.Value, len(values))
 	for i, value := range values {
 		if encoded[i], err = l.encode(value); err != nil {
 			return err
 		}
 	}
-	_, err = l.log.Append(ctx, encoded...)
+	if batch != nil {
+		batch.Confirmed, err = l.log.AppendUntilRefused(ctx, encoded...)
+	} else {
+		_, err = l.log.Append(ctx, encoded...)
+	}
 	return l.room.publicError(err)
 }
 

@@ -27,6 +27,10 @@ type roomSink struct {
 }
 
 func (s *roomSink) sendAll(ctx context.Context, values valueSeq) (int, error) {
+	if s.target.kind == logKind {
+		defer s.finish() // each entry has its own confirmation
+		return (&destinationSink{send: s.send, timeout: s.timeout, refusesTogether: true}).sendAll(ctx, values)
+	}
 	sendErr := s.sendEach(ctx, values)
 	confirmed, finishErr := s.finish()
 	return confirmed, cmp.Or(sendErr, finishErr)
@@ -47,7 +51,7 @@ func (s *roomSink) sendEach(ctx context.Context, values valueSeq) error {
 	return nil
 }
 
-func (s *roomSink) send(ctx context.Context, value any) error {
+func (s *roomSink) send(ctx context.Context, value any, _ ...host.Properties) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err != nil {
@@ -59,11 +63,7 @@ func (s *roomSink) send(ctx context.Context, value any) error {
 		}
 	}
 	if s.target.kind == logKind {
-		err := s.log.Append(ctx, value)
-		if err == nil {
-			s.confirmed++
-		}
-		return err
+		return s.log.Append(ctx, value)
 	}
 	err := s.room.Broadcast(ctx, value)
 	if err == nil {
@@ -87,6 +87,9 @@ func (s *roomSink) join(ctx context.Context) (err error) {
 	go s.watch(s.room)
 	if s.target.kind == logKind {
 		s.log, err = s.room.OpenLog(ctx, host.RoomLogOptions{})
+	}
+	if err != nil {
+		s.leave()
 	}
 	return err
 }

@@ -95,6 +95,61 @@ func TestPublishSendsEachLineOnceAndInOrder(t *testing.T) {
 	}
 }
 
+func TestPublishFillsALogInOrderUpToTheFirstLineThatFails(t *testing.T) {
+	const roundTrip = 100 * time.Millisecond
+	lines := numberedLines(1000)
+	withLarge := slices.Insert(slices.Clone(lines), 700, strings.Repeat("x", 600))
+	for name, c := range map[string]struct {
+		settings    string
+		lines       []string
+		cut         bool
+		least, most int // lines that are stored
+		within      time.Duration
+	}{
+		"far away":     {"", lines, false, 1000, 1000, 20 * roundTrip},
+		"cut off":      {"", lines, true, 1000, 1000, 10 * time.Second},
+		"a large line": {"maxEntryBytes: 500", withLarge, false, 700, 700, 100 * roundTrip},
+		"a full log":   {"maxBytes: 64KiB, trim: false", numberedLines(10_000), false, 4000, 9000, 100 * roundTrip},
+	} {
+		t.Run(name, func(t *testing.T) {
+			config := tempFile(t, "node.yaml", "roomLogs: [{match: history, "+c.settings+"}]")
+			synctest.Test(t, func(t *testing.T) {
+				n := bubble.Start(t, server.Config{ConfigFile: config})
+				router := n.StartRouter()
+				router.Up.SetShape(testbed.Shape{Delay: roundTrip / 2})
+				router.Down.SetShape(testbed.Shape{Delay: roundTrip / 2})
+				p := &publisher{target: target{kind: logKind, name: "history"}, timeout: 30 * time.Second}
+				sink := p.newSink(t.Context(), n.ConnectThrough(router, host.Options{}))
+				if c.cut {
+					time.AfterFunc(5*roundTrip-time.Millisecond, router.Cut)
+				}
+				began := time.Now()
+				input := strings.NewReader(strings.Join(c.lines, "\n"))
+				confirmed, err := sink.sendAll(t.Context(), lineValues(t.Context(), input, false))
+				took := time.Since(began)
+				if confirmed < c.least || confirmed > c.most || (err == nil) != (confirmed == len(c.lines)) || took > c.within {
+					t.Errorf("%d lines were confirmed in %v: %v", confirmed, took, err)
+				}
+				time.Sleep(time.Minute)
+				room, err := n.Connect(host.Options{}).Join(t.Context(), "history", host.JoinOptions{})
+				check(t, err)
+				log, err := room.OpenLog(t.Context(), host.RoomLogOptions{})
+				check(t, err)
+				var got []string
+				for item, err := range log.Read(t.Context(), host.RoomLogReadOptions{NoFollow: true}) {
+					check(t, err)
+					if item.Type == "entry" {
+						got = append(got, item.Text())
+					}
+				}
+				if !slices.Equal(got, c.lines[:confirmed]) {
+					t.Errorf("%d lines were confirmed, and the log has %d", confirmed, len(got))
+				}
+			})
+		})
+	}
+}
+
 func TestPublishReachesAQueueOfADistantPeerNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const nearAddress = "127.0.0.1:8080"

@@ -13,7 +13,8 @@ const Operation = "sendBatch"
 // MaxParts is the most messages that one request may have.
 const MaxParts = 512
 
-// A Batch can be the value of host.Queue.Send and host.Topic.Publish. Its values must have the same content type.
+// A Batch can be the value of host.Queue.Send, host.Topic.Publish and host.RoomLog.Append. Its values must have the
+// same content type.
 type Batch struct {
 	Values []any
 	// Confirmed is set to the number of values, from the first, that the node has taken. That holds after an error too.
