@@ -3,7 +3,6 @@ package webhook
 import (
 	"context"
 	"math"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -14,11 +13,6 @@ import (
 )
 
 const (
-	// firstRetry is the pause after a message's first failure. The pause doubles up to maxRetryFactor times this value,
-	// so ten attempts take over five minutes; the broker's own backoff would use them up in 13 s.
-	firstRetry     = time.Second
-	maxRetryFactor = 100
-
 	prefetchFactor = 4        // deliveries prefetched per concurrent request, so that none waits for the journal
 	maxOfGroup     = 64       // deliveries held per group; the rest of the group stays in the queue
 	maxHeld        = 1024     // deliveries held, excluding those that wait for another of their group
@@ -26,6 +20,8 @@ const (
 	// No further request starts once the running ones have maxSending bytes of messages. Each request holds a copy of
 	// its message, which JSON escaping can make six times as large.
 	maxSending = 8 << 20
+
+	newPerRepeat = 4 // new jobs that go before each refused one, so that bad messages do not take the whole rate
 
 	stopGrace = time.Second // lets requests in flight finish, so that they are not repeated
 
@@ -51,6 +47,10 @@ type job struct {
 	source  *source
 	horizon uint64 // the journal position at which the message is durable
 	outcome outcome
+	record  record
+	// owedGap has its next request follow a gap, so that a rate just above the limit does not hit it again and again.
+	owedGap bool
+	probes  bool // its latest request began while the throttle was probing
 }
 
 // A dispatcher posts the messages of a webhook. It runs requests concurrently, but those of one message group one at a
@@ -65,13 +65,17 @@ type dispatcher struct {
 	arrived []*job
 	wake    chan struct{}
 
-	waiting  []*job             // in the queue's order
-	running  int                // the number of requests in flight
-	delayed  map[*job]time.Time // failed jobs by retry time; the broker would redeliver them at once
-	busy     map[string]*job    // by group: its running or delayed job
-	sending  int                // the total sendingSize of the running jobs
-	throttle throttle
-	config   *Config
+	waiting   []*job             // in the queue's order
+	running   int                // the number of requests in flight
+	newInARow int                // the requests since the latest for a refused job
+	repeating int                // those of them that were refused before
+	delayed   map[*job]time.Time // failed and refused jobs by retry time; the broker would redeliver them at once
+	busy      map[string]*job    // by group: its running or delayed job
+	sending   int                // the total sendingSize of the running jobs
+	throttle  throttle
+	judge     judge
+	busySince time.Time // the latest step, if there was work
+	config    *Config
 
 	nextEmptyCheck time.Time
 }
@@ -118,6 +122,7 @@ func (dp *dispatcher) run(ctx context.Context) {
 		timer.Reset(dp.step(requests))
 		select {
 		case j := <-dp.finished:
+			dp.countBusyTime(time.Now())
 			dp.finish(j)
 			for len(dp.finished) > 0 {
 				dp.finish(<-dp.finished)
@@ -136,7 +141,7 @@ func (dp *dispatcher) run(ctx context.Context) {
 		j := <-dp.finished
 		if j.outcome.result == Delivered {
 			j.Accept()
-		} else if j.outcome.result == Failed {
+		} else if j.outcome.result == Failed && !j.outcome.refused {
 			j.Seen()
 		}
 	}
@@ -159,27 +164,36 @@ func (dp *dispatcher) step(requests context.Context) time.Duration {
 		}
 		dp.config = config
 	}
+	dp.countBusyTime(now)
 	dp.collect()
+	var again []*job
 	for j, due := range dp.delayed {
-		if now.Before(due) {
+		switch {
+		case now.Before(due):
 			next = min(next, due.Sub(now))
-		} else {
+		case j.outcome.refused && !j.expired(now):
+			again = append(again, j)
+		default:
 			delete(dp.delayed, j)
-			dp.giveBack(j, true)
+			dp.giveBack(j, !j.outcome.refused)
 		}
 	}
-	limit := dp.throttle.limit(dp.config.concurrency, now)
+	slices.SortFunc(again, func(a, b *job) int { return dp.delayed[a].Compare(dp.delayed[b]) })
 	window := prefetchFactor * dp.config.concurrency
-	if limit == 0 {
-		next = min(next, dp.throttle.until.Sub(now))
-	}
-	if dp.throttle.probing() {
-		window = limit
+	if dp.throttle.unreachable {
+		window, _ = dp.throttle.limit(1, 0, now)
 	}
 	if window == 0 { // leave messages in the queue, where other consumers and the operator can reach them
 		dp.returnWaiting(func(*job) bool { return true })
 	}
-	dp.start(requests, limit, now)
+	held := dp.start(requests, again, now)
+	limit, changes := dp.throttle.limit(dp.config.concurrency, dp.running, now)
+	if changes.After(now) {
+		next = min(next, changes.Sub(now))
+	}
+	if held || dp.running > 0 {
+		dp.busySince = now
+	}
 	dp.grant(dp.room(window, limit))
 	if len(dp.sources) > 1 {
 		next = min(next, dp.deleteFormerIfEmpty(now))
@@ -194,6 +208,11 @@ func (dp *dispatcher) room(window, limit int) int {
 	ready := 0
 	queued := 0
 	bytes := dp.sending
+	for j := range dp.delayed {
+		if j.outcome.refused {
+			bytes += j.sendingSize()
+		}
+	}
 	for _, j := range dp.waiting {
 		first := dp.busy[j.Message.OrderKey()]
 		_, delayed := dp.delayed[first]
@@ -245,33 +264,79 @@ func (dp *dispatcher) collect() {
 	for _, j := range dp.arrived {
 		j.source.credit--
 	}
+	if len(dp.arrived) > 0 {
+		dp.throttle.offerNew()
+	}
 	dp.waiting = append(dp.waiting, dp.arrived...)
 	clear(dp.arrived)
 	dp.arrived = dp.arrived[:0]
 }
 
-// start begins requests up to the limit.
-func (dp *dispatcher) start(ctx context.Context, limit int, now time.Time) {
+// countBusyTime tells the pace for how long requests have run or waited since the latest step.
+func (dp *dispatcher) countBusyTime(now time.Time) {
+	if !dp.busySince.IsZero() {
+		dp.throttle.pace.busy += now.Sub(dp.busySince)
+		dp.busySince = time.Time{}
+	}
+}
+
+// start begins the requests that the throttle allows, and reports whether that has held one back. The refused jobs that
+// are due again go first in their turn, but not as a probe of a pause or a width, which must not fail because of its message.
+func (dp *dispatcher) start(ctx context.Context, again []*job, now time.Time) (held bool) {
+	begin := func(j *job) bool {
+		if !held {
+			limit, _ := dp.throttle.limit(dp.config.concurrency, dp.running, now)
+			held = dp.running >= limit || dp.sending >= maxSending
+		}
+		if !held && j.owedGap && dp.throttle.pace.rate > 0 && !dp.throttle.probing() {
+			j.owedGap = false
+			dp.throttle.pace.skip(now)
+			held = true
+		}
+		if !held {
+			dp.begin(ctx, j, now)
+		}
+		return !held
+	}
+	dp.throttle.width.widenIfDue(dp.config.concurrency, now)
+	for !dp.throttle.probing() && !dp.throttle.width.widened && dp.newInARow >= newPerRepeat && len(again) > 0 && begin(again[0]) {
+		again = again[1:]
+	}
 	dp.waiting = slices.DeleteFunc(dp.waiting, func(j *job) bool {
-		group := j.Message.OrderKey()
-		if _, busy := dp.busy[group]; busy {
+		if _, busy := dp.busy[j.Message.OrderKey()]; busy {
 			return false
 		}
-		if expires := j.Message.Expires; !expires.IsZero() && !now.Before(expires) {
+		if j.expired(now) {
 			j.Return(false) // the broker drops and counts it
 			return true
 		}
-		if dp.running >= limit || dp.sending >= maxSending {
-			return false
-		}
-		dp.sending += j.sendingSize()
-		dp.running++
-		if group != "" {
-			dp.busy[group] = j
-		}
-		go dp.request(ctx, j, dp.config)
-		return true
+		return begin(j)
 	})
+	for len(again) > 0 && begin(again[0]) {
+		again = again[1:]
+	}
+	return held
+}
+
+func (dp *dispatcher) begin(ctx context.Context, j *job, now time.Time) {
+	delete(dp.delayed, j)
+	dp.sending += j.sendingSize()
+	dp.running++
+	dp.newInARow++
+	if j.record.count > 0 {
+		dp.newInARow = 0
+	}
+	dp.repeating += min(j.record.count, 1)
+	if group := j.Message.OrderKey(); group != "" {
+		dp.busy[group] = j
+	}
+	dp.throttle.started(j, now)
+	dp.judge.started(&j.record)
+	go dp.request(ctx, j, dp.config)
+}
+
+func (j *job) expired(now time.Time) bool {
+	return !j.Message.Expires.IsZero() && !now.Before(j.Message.Expires)
 }
 
 // sendingSize returns what a job counts towards maxSending. It is capped below that limit, so that one large and slow
@@ -298,50 +363,6 @@ func (dp *dispatcher) request(ctx context.Context, j *job, config *Config) {
 	if ctx.Err() == nil {
 		dp.hook.monitor.note(id, j.outcome)
 	}
-}
-
-// finish settles a job whose request has ended, or delays it.
-func (dp *dispatcher) finish(j *job) {
-	dp.running--
-	dp.sending -= j.sendingSize()
-	dp.throttle.note(j.outcome, time.Now())
-	switch j.outcome.result {
-	case Delivered:
-		dp.release(j)
-		j.Accept()
-	case Unreachable: // like the absence of a consumer, this does not count as an attempt
-		dp.giveBack(j, false)
-	case Failed:
-		j.Explain("webhook " + dp.config.name + ": " + j.outcome.cause)
-		pause, configured := dp.retryPause(j)
-		if j.Message.OrderKey() == "" {
-			least := pause
-			if configured { // the broker applies the configured delay itself
-				least = j.outcome.retryAfter
-			}
-			if j.ReturnAfter(least) {
-				dp.release(j)
-				return
-			}
-		}
-		dp.delayed[j] = time.Now().Add(pause)
-	}
-}
-
-// retryPause returns the time before a failed job's next attempt, and whether a redeliveryDelay is configured for it.
-func (dp *dispatcher) retryPause(j *job) (pause time.Duration, configured bool) {
-	name := j.Message.To.Name
-	first := firstRetry
-	settings := dp.hook.Resolver.Settings(name)
-	configured = dp.hook.Resolver.SetsRedeliveryDelay(name)
-	if configured {
-		first = settings.Rest
-	}
-	if j.Attempt == settings.Attempts { // the last attempt: the message becomes a dead letter
-		return 0, configured
-	}
-	pause = first * time.Duration(min(1<<min(j.Attempt-1, 16), maxRetryFactor))
-	return max(pause+rand.N(pause/8+1), j.outcome.retryAfter), configured
 }
 
 func (dp *dispatcher) release(j *job) {

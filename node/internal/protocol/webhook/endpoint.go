@@ -39,7 +39,8 @@ func (r Result) String() string { return [results]string{"delivered", "failed", 
 type outcome struct {
 	result     Result
 	cause      string // for the log and the dead letter; without the URL or the response's body
-	overloaded bool   // further requests should wait
+	refused    bool   // the endpoint has said "not now"
+	overloaded bool   // a gateway has failed, so further requests should wait
 	retryAfter time.Duration
 	took       time.Duration
 }
@@ -136,7 +137,9 @@ func outcomeOf(response *http.Response) outcome {
 	}
 	o := outcome{result: Failed, cause: strings.TrimSpace(fmt.Sprintf("HTTP %d %s", status, http.StatusText(status)))}
 	switch status {
-	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
+		o.refused = true
+	case http.StatusBadGateway, http.StatusGatewayTimeout:
 		o.overloaded = true
 	}
 	if status/100 == 3 {
