@@ -28,6 +28,8 @@
 //     backlog of a stored queue is paged out to disk (paging.go).
 //  5. The dispatcher chooses a consumer (dispatch.go), and unacked tracks the delivery until it is settled.
 //
+// No step may cost more because a queue holds more. node/internal/tests/worktest counts the work of each.
+//
 // Changes take effect in memory before they are stored. See [Broker.Sync] for what that requires of a front end.
 //
 // # Locks and goroutines
