@@ -127,7 +127,8 @@ func TestPublishFillsALogInOrderUpToTheFirstLineThatFails(t *testing.T) {
 				input := strings.NewReader(strings.Join(c.lines, "\n"))
 				confirmed, err := sink.sendAll(t.Context(), lineValues(t.Context(), input, false))
 				took := time.Since(began)
-				if confirmed < c.least || confirmed > c.most || (err == nil) != (confirmed == len(c.lines)) || took > c.within {
+				whole := confirmed == len(c.lines)
+				if confirmed < c.least || confirmed > c.most || (err == nil) != whole || took > c.within {
 					t.Errorf("%d lines were confirmed in %v: %v", confirmed, took, err)
 				}
 				time.Sleep(time.Minute)

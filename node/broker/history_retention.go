@@ -230,8 +230,8 @@ func (h *history) dropAllBut(n needs) {
 	}
 }
 
-// evictOldest gives up a message, so that only the subscribers that are furthest behind miss any. One that is delayed or
-// overtaken is needed by those that are not behind too, and stays while older is at most half of the history. mu is held.
+// evictOldest gives up a message, so that only the subscribers that are furthest behind miss any. One that is delayed
+// or overtaken is needed by the others too, and stays while older is at most half of the history. mu is held.
 func (h *history) evictOldest() {
 	for len(h.entries) > 0 && int64(h.olderSize) <= h.size.Load()/2 {
 		first := &h.entries[0]

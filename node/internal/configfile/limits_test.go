@@ -38,7 +38,8 @@ func TestNestingIsAcceptedUpToItsLimit(t *testing.T) {
 		}
 	}
 	users := "rights: &r\n" + lines(20, func(int) string { return "- {pattern: orders.europe.#, send: true}" }) +
-		"users:\n" + lines(2000, func(n int) string { return fmt.Sprintf("- name: u%d\n  rights: *r\n  keys:\n  - k", n) })
+		"users:\n" +
+		lines(2000, func(n int) string { return fmt.Sprintf("- name: u%d\n  rights: *r\n  keys:\n  - k", n) })
 	if _, err := readTree([]byte(users)); err != nil {
 		t.Errorf("many users with the same rights: %v", err)
 	}

@@ -281,7 +281,7 @@ func (dp *dispatcher) countBusyTime(now time.Time) {
 }
 
 // start begins the requests that the throttle allows, and reports whether that has held one back. The refused jobs that
-// are due again go first in their turn, but not as a probe of a pause or a width, which must not fail because of its message.
+// are due again go first in their turn, but not as a probe, which must not fail because of its message.
 func (dp *dispatcher) start(ctx context.Context, again []*job, now time.Time) (held bool) {
 	begin := func(j *job) bool {
 		if !held {
@@ -299,7 +299,8 @@ func (dp *dispatcher) start(ctx context.Context, again []*job, now time.Time) (h
 		return !held
 	}
 	dp.throttle.width.widenIfDue(dp.config.concurrency, now)
-	for !dp.throttle.probing() && !dp.throttle.width.widened && dp.newInARow >= newPerRepeat && len(again) > 0 && begin(again[0]) {
+	probes := dp.throttle.probing() || dp.throttle.width.widened
+	for !probes && dp.newInARow >= newPerRepeat && len(again) > 0 && begin(again[0]) {
 		again = again[1:]
 	}
 	dp.waiting = slices.DeleteFunc(dp.waiting, func(j *job) bool {

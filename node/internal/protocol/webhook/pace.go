@@ -109,7 +109,8 @@ func (p *pace) beginRound() { p.round, p.busy = tally{}, 0 }
 
 // restart follows a time in which the endpoint has refused everything.
 func (p *pace) restart(outage time.Duration) {
-	*p = pace{rate: max(1/outage.Seconds(), lowestRate), ramping: true, noise: p.noise, beforeCut: p.beforeCut, cuts: p.cuts}
+	rate := max(1/outage.Seconds(), lowestRate)
+	*p = pace{rate: rate, ramping: true, noise: p.noise, beforeCut: p.beforeCut, cuts: p.cuts}
 }
 
 func (p *pace) grow(factor float64) {
