@@ -17,7 +17,7 @@ const (
 	timerSlack    = 5 * time.Millisecond
 
 	noisyGrowth = 0.25 // the least growth while there is noise, so that it outweighs the cuts by chance
-	futileCuts  = 4    // without two calm rounds in a row; they show noise
+	noiseCuts   = 4    // without two calm rounds in a row; they show noise
 )
 
 // A pace finds the rate of requests that an endpoint accepts. After a round with refusals it is the rate that was
@@ -146,7 +146,7 @@ func (p *pace) cut(rate float64) {
 	p.cuts++
 	p.noise *= 0.7
 	p.calm, p.calmAccepted, p.calmTime, p.lastCalm = 0, 0, 0, 0
-	if p.cuts >= futileCuts && rate < p.beforeCut/2 {
+	if p.cuts >= noiseCuts && rate < p.beforeCut/2 {
 		p.noise = p.sinceCut.share()
 		p.rate, p.beforeCut, p.cuts = 2*p.beforeCut, 0, 0
 		return
