@@ -29,7 +29,7 @@ type roomSink struct {
 func (s *roomSink) sendAll(ctx context.Context, values valueSeq) (int, error) {
 	if s.target.kind == logKind {
 		defer s.finish() // each entry has its own confirmation
-		return (&destinationSink{send: s.send, timeout: s.timeout, refusesTogether: true}).sendAll(ctx, values)
+		return (&destinationSink{send: s.send, timeout: s.timeout}).sendAll(ctx, values)
 	}
 	sendErr := s.sendEach(ctx, values)
 	confirmed, finishErr := s.finish()
