@@ -15,6 +15,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/hyroute/hyroute/internal/openfiles"
+	"github.com/hyroute/hyroute/internal/testbed/testclient"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 )
 
@@ -41,6 +42,12 @@ func TestClientsBeyondTheOpenFileLimitAreToldWhy(t *testing.T) {
 	n := start(t, "")
 	contains(t, n.log.String(), "limits.connections is 65536, but the open-file limit of 512")
 	early := n.open("")
+	connectDevice := func() (*testclient.MQTTConn, error) {
+		c := &testclient.MQTTConn{Conn: testclient.NewConn(n.dial(MQTT, "", false))}
+		_, err := c.Login("meter", testclient.CleanStart, nil)
+		return c, err
+	}
+	device := must(connectDevice())
 
 	var files []*os.File
 	for len(files) == 0 || int(files[len(files)-1].Fd()) < openfiles.Current().ForClients() {
@@ -58,6 +65,14 @@ func TestClientsBeyondTheOpenFileLimitAreToldWhy(t *testing.T) {
 	contains(t, n.get(HTTP, "/readyz"), "200 OK")
 	contains(t, n.get(Metrics, "/metrics"), `hyroute_limit_refusals_total{limit="open-file limit"} 6`)
 	contains(t, early.register("early"), ok)
+
+	// A returning device frees its place, and gets no refusal, after which it might not try again.
+	if _, err := connectDevice(); err != io.EOF {
+		t.Errorf("the returning device got %v", err)
+	}
+	if _, _, err := device.Next(); err != io.EOF {
+		t.Errorf("its first connection got %v", err)
+	}
 
 	for _, file := range files {
 		file.Close()

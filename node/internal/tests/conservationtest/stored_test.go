@@ -171,7 +171,9 @@ func (r *run) publishToIdleSubscriber() {
 	shop := r.connect(testclient.MQTT, testclient.Login{Token: r.node.token(r.prefix + "-shop")})
 	defer shop.Close()
 	for range 4 {
-		r.admitted("published to idle subscribers", shop.Send(filler("topic:///"+topic, shopQuota/3)))
+		if !r.admitted("published to idle subscribers", shop.Send(filler("topic:///"+topic, shopQuota/3))) {
+			return // the node has ended the connection
+		}
 	}
 }
 

@@ -122,6 +122,7 @@ func (s *site) offer(index, count int) {
 	requests := make([]func() error, count)
 	results := make([]error, count)
 	inParallel(count, func(i int) { requests[i], results[i] = s.connect(ctx, index, fmt.Sprint(name, i)) })
+	admitted := slices.Index(results, nil)
 	requests = slices.DeleteFunc(requests, func(request func() error) bool { return request == nil })
 	// The node closes a surplus connection without an answer if it is slow, as it can be on a busy machine.
 	unexplained := slices.DeleteFunc(results, func(err error) bool {
@@ -134,6 +135,11 @@ func (s *site) offer(index, count int) {
 	}
 	hung := time.AfterFunc(timeouts.Long, cancel)
 	defer hung.Stop()
+	if name == "mqtt" { // a device returns, whose first connection the node takes for alive
+		again, err := s.connect(ctx, index, fmt.Sprint(name, admitted))
+		testbed.Check(s.t, err)
+		requests[0] = again
+	}
 	failures := make([]error, len(requests))
 	inParallel(len(requests), func(i int) { failures[i] = requests[i]() })
 	for _, err := range failures {
