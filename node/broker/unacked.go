@@ -97,8 +97,11 @@ func (u *unacked) requeue(d *Delivery, from *consumer, blame jobblame.Blame) *de
 		next.suspicion = min(next.suspicion+1, jobblame.MaxSuspicion)
 	}
 	pause := time.Duration(0)
-	if tried && !from.options.NoBackoff && !(from.options.PausesItself && q.options.ordered(d.Message)) {
-		pause = max(backoffOf(attempt, settings.Rest), time.Duration(d.minBackoff.Load())*time.Millisecond)
+	if !from.options.NoBackoff && !(from.options.PausesItself && q.options.ordered(d.Message)) {
+		pause = time.Duration(d.minBackoff.Load()) * time.Millisecond
+		if tried {
+			pause = max(pause, backoffOf(attempt, settings.Rest))
+		}
 	}
 	if pause > 0 && d.Message.Group == "" {
 		recordDelivery(q, next, pause)
@@ -146,14 +149,14 @@ func backoffOf(tries int, first time.Duration) time.Duration {
 	return first * time.Duration(min(1<<min(tries-3, 16), maxBackoff))
 }
 
-// ReturnAfter is Return(true) with a minimum pause before redelivery, capped at one day. A consumer with NoBackoff gets
+// ReturnAfter is Return with a minimum pause before redelivery, capped at one day. A consumer with NoBackoff gets
 // no pause. If the message must keep its order, or does not come from a local queue, ReturnAfter does nothing and
 // reports false; the consumer can then hold the delivery for that long itself.
-func (d *Delivery) ReturnAfter(pause time.Duration) bool {
+func (d *Delivery) ReturnAfter(tried bool, pause time.Duration) bool {
 	if q, ok := d.Giver.(*queue); !ok || q.options.ordered(d.Message) {
 		return false
 	}
 	d.minBackoff.Store(uint32(min(pause, 24*time.Hour).Milliseconds()))
-	d.Return(true)
+	d.Return(tried)
 	return true
 }

@@ -207,12 +207,7 @@ func (dp *dispatcher) step(requests context.Context) time.Duration {
 func (dp *dispatcher) room(window, limit int) int {
 	ready := 0
 	queued := 0
-	bytes := dp.sending
-	for j := range dp.delayed {
-		if j.outcome.refused {
-			bytes += j.sendingSize()
-		}
-	}
+	bytes := dp.sending + dp.refusedBytes()
 	for _, j := range dp.waiting {
 		first := dp.busy[j.Message.OrderKey()]
 		_, delayed := dp.delayed[first]

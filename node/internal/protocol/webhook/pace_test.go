@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -187,5 +188,31 @@ func playPace(t *testing.T, c paceCase, seed, index uint64) {
 		if most := int(e.downFor/lastPause) + 40; e.whileDown > most {
 			t.Errorf("%d requests came during the outage, want at most %d", e.whileDown, most)
 		}
+	})
+}
+
+// A run of bad messages looks like an outage until a probe reaches a sound one behind it.
+func TestAWebhookGetsPastMoreBadMessagesThanItHolds(t *testing.T) {
+	tier.Integration(t)
+	const bad, sound = maxHeld + 100, 5
+	var delivered atomic.Int32
+	answer := func(_ http.ResponseWriter, r request) int {
+		if r.text == "bad" {
+			return http.StatusServiceUnavailable
+		}
+		delivered.Add(1)
+		return http.StatusOK
+	}
+	withFixture(t, oneHook, answer, func(b *fixture) {
+		for range bad {
+			b.send(jobs, "bad")
+		}
+		for range sound {
+			b.send(jobs, "sound")
+		}
+		for end := time.Now().Add(4 * time.Hour); delivered.Load() < sound && time.Now().Before(end); {
+			b.after(time.Minute)
+		}
+		b.expect("sound messages", int(delivered.Load()), sound)
 	})
 }

@@ -15,6 +15,8 @@ const (
 	// The pause of a message that has met a busy endpoint begins at busyRetry, and doubles only a few times.
 	busyRetry     = 250 * time.Millisecond
 	busyDoublings = 4
+	// leastAbsence is the shortest time for which a refused message makes way for a probe.
+	leastAbsence = 2 * lastPause
 )
 
 // finish settles a job whose request has ended, or delays it.
@@ -53,7 +55,7 @@ func (dp *dispatcher) fail(j *job, now time.Time) {
 		if configured { // the broker applies the configured delay itself
 			least = j.outcome.retryAfter
 		}
-		if j.ReturnAfter(least) {
+		if j.ReturnAfter(true, least) {
 			return
 		}
 	}
@@ -79,10 +81,28 @@ func (dp *dispatcher) finishRefused(j *job, now time.Time) {
 		dp.release(j)
 		j.Seen()
 		j.Reject()
+	case dp.isCrowded(j) && j.ReturnAfter(false, max(leastAbsence, now.Sub(dp.throttle.refusedAt)/8)):
 	default:
 		j.owedGap = j.record.count > 1
 		dp.delayed[j] = now.Add(dp.refusalPause(j, verdict))
 	}
+}
+
+// isCrowded reports whether keeping one more refused job would leave no room to probe with a new message. A run of bad
+// messages would then look like an outage for ever. Such a job waits in the queue, and longer the longer the refusals
+// last, so that the probes reach ever further.
+func (dp *dispatcher) isCrowded(j *job) bool {
+	full := len(dp.delayed)+1 >= maxHeld || dp.refusedBytes()+j.sendingSize() >= maxReadyBytes
+	return full && dp.throttle.probing()
+}
+
+func (dp *dispatcher) refusedBytes() (bytes int) {
+	for j := range dp.delayed {
+		if j.outcome.refused {
+			bytes += j.sendingSize()
+		}
+	}
+	return bytes
 }
 
 // refusalPause returns the time before a refused job's next request.

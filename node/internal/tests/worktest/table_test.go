@@ -40,7 +40,7 @@ var dimensions = []struct {
 	}},
 	{"waiting retries", func(s *site, n int) {
 		for range n {
-			s.job(broker.Message{}).ReturnAfter(longWait)
+			s.job(broker.Message{}).ReturnAfter(true, longWait)
 		}
 	}},
 	{"consumers", func(s *site, n int) { // each is busy with a job
@@ -89,7 +89,7 @@ var operations = []struct {
 	{name: "send, deliver, accept", run: func(s *site) { s.job(broker.Message{}).Accept() }},
 	{name: "the same in a group", run: func(s *site) { s.urgentJob(s.newName()).Accept() }},
 	{name: "fail and retry", run: func(s *site) {
-		s.urgentJob("").ReturnAfter(time.Millisecond)
+		s.urgentJob("").ReturnAfter(true, time.Millisecond)
 		pass(time.Millisecond)
 		s.take(s.worker).Accept()
 	}},
