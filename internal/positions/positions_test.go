@@ -24,6 +24,10 @@ func TestASetHasWhatWasAdded(t *testing.T) {
 			for from, to := range set.Missing(1, size) {
 				missing.Add(from, to)
 			}
+			union := set.Clone()
+			if union.AddAll(set.Missing(1, size)); union.Through() < size || union.Last() != max(size, set.Last()) {
+				t.Fatalf("seed %d: %+v with what it lacks is %+v", seed, set, union)
+			}
 			sent := SetOf(set.Through(), set.RangesFrom(0))
 			whole := true
 			for position, want := range added {

@@ -77,6 +77,24 @@ func (s *Set) Add(first, last uint64) {
 	s.above = slices.Replace(s.above, from, to, span{first, last})
 }
 
+// AddAll adds ascending ranges. It takes one pass, where Add would move the later ranges for each.
+func (s *Set) AddAll(ranges iter.Seq2[uint64, uint64]) {
+	var earlier []span
+	first := true
+	for from, to := range ranges {
+		if first {
+			earlier, s.above, first = s.above, nil, false
+		}
+		for ; len(earlier) > 0 && earlier[0].first <= from; earlier = earlier[1:] {
+			s.Add(earlier[0].first, earlier[0].last)
+		}
+		s.Add(from, to)
+	}
+	for _, r := range earlier {
+		s.Add(r.first, r.last)
+	}
+}
+
 // extend adds all positions up to last.
 func (s *Set) extend(last uint64) {
 	s.through = max(s.through, last)

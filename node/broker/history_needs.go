@@ -27,9 +27,7 @@ type needs struct {
 func (n *needs) add(position uint64, done *positions.Set, limit uint64) {
 	last := max(position, min(done.Last(), limit))
 	n.after = min(n.after, last)
-	for from, to := range done.Missing(position+1, last) {
-		n.gaps.Add(from, to)
-	}
+	n.gaps.AddAll(done.Missing(position+1, last))
 }
 
 // addHold needs the history's lock.
