@@ -44,11 +44,10 @@ func coordinate(l *producerLink, r receipt, body codec.Value) error {
 	delete(all.open, t.id)
 	t.discharged = true
 	t.aborted = d.Fail
-	commit := operation{hosts: t.awaitedHosts(), try: t.commit, done: func(err error) { l.answer(r, nil, t.finish(err)) }}
-	if !t.aborted && t.failure == nil {
-		commit.paced = t.paced
-	}
-	l.operations.add(commit)
+	l.operations.add(operation{
+		hosts: t.awaitedHosts(), paced: t.paced, try: t.commit,
+		done: func(err error) { l.answer(r, nil, t.finish(err)) },
+	})
 	return nil
 }
 

@@ -150,13 +150,21 @@ func (l *producerLink) receive(raw []byte) error {
 		return coordinate(l, r, parsed.Body)
 	}
 	s, err := l.prepare(raw, &parsed)
+	paced := traffic{1, len(raw)}
 	switch {
-	case err != nil:
-		return err
 	case t != nil:
-		l.answer(r, t, t.addSend(s, len(raw)))
+		t.paced = traffic{t.paced.messages + 1, t.paced.bytes + len(raw)}
+		if err == nil {
+			err = t.addSend(s)
+		}
+		l.answer(r, t, err)
+	case err == nil:
+		l.submit(r, s, paced)
+	case l.connection.login.RateLimited(): // the work of a refusal counts too
+		refuse := func() error { return err }
+		l.operations.add(operation{paced: paced, try: refuse, done: func(err error) { l.answer(r, nil, err) }})
 	default:
-		l.submit(r, s, traffic{1, len(raw)})
+		return err
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ type transaction struct {
 	acknowledgements []acknowledgement // the broker has charged for these deliveries
 	hosts            []string          // the peer nodes that sends go to
 	size             int
-	paced            traffic // the sends, which count against the rate limits at the commit
+	paced            traffic // the sends, which count against the rate limits at the discharge
 	failure          error   // if set, the transaction can only roll back
 	discharged       bool
 	aborted          bool // the client asked for a rollback
@@ -50,7 +50,7 @@ func (t *transaction) fail(err error) {
 	}
 }
 
-func (t *transaction) addSend(s send, wireSize int) error {
+func (t *transaction) addSend(s send) error {
 	c := t.connection
 	cost := s.cost()
 	if t.discharged { // discharged between two frames of the message
@@ -67,7 +67,6 @@ func (t *transaction) addSend(s send, wireSize int) error {
 		t.hosts = append(t.hosts, host)
 	}
 	t.sends = append(t.sends, s)
-	t.paced = traffic{len(t.sends), t.paced.bytes + wireSize}
 	t.size += cost
 	c.transactions.size += cost
 	return nil
