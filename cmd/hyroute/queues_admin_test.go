@@ -160,7 +160,9 @@ func TestQueuesEscapesClientText(t *testing.T) {
 
 func TestNativeQueueRefusalsNameTheLimit(t *testing.T) {
 	tier.Integration(t)
-	send := func(n *queueNode) error { return n.Queue("q").Send(n.ctx, make([]byte, 100<<10)) }
+	send := func(n *queueNode) error { // with the default deadline, which bounds the wait at a full queue
+		return n.Queue("q").Send(t.Context(), make([]byte, 100<<10))
+	}
 	temporary := func(n *queueNode) error {
 		_, err := n.TemporaryQueue(n.ctx)
 		return err
@@ -174,7 +176,7 @@ func TestNativeQueueRefusalsNameTheLimit(t *testing.T) {
 		use                 func(*queueNode) error
 	}{
 		{"addressSettings: [{match: q, maxMessages: 2}]", "queue-full", "maxMessages", send},
-		{"limits: {perUser: {messagesPerSecond: 1}}", "rate-limit", "perUser.messagesPerSecond", send},
+		{"limits: {perUser: {bytesPerSecond: 1}}", "rate-limit", "perUser.bytesPerSecond", send},
 		{"limits: {memory: 16MiB}", "memory-limit", "limits.memory", send},
 		{"limits: {perConnection: {subscriptions: 8}}", "subscription-limit", "perConnection.subscriptions", consume},
 		{"limits: {perUser: {subscriptions: 8}}", "subscription-limit", "perUser.subscriptions", temporary},

@@ -116,7 +116,7 @@ func (r *reading) update(force bool) {
 		ahead = r.cursor.SettledAhead()
 	}
 	through, retained := r.cursor.Settled() // afterwards, so that it has the ranges whose gap closes meanwhile
-	if r.subscription.Lost() { // that has settled messages which the client lacks
+	if r.subscription.Lost() {              // that has settled messages which the client lacks
 		return
 	}
 	known := r.subscription.Hold.Position()

@@ -51,12 +51,13 @@ func (r *request) store(to destinations.Resolution, confirm sendResult) {
 		return
 	}
 	id := r.runtime.ID() + " " + r.ID
+	size := max(r.size, r.batchSize)
 	if r.service.ids == nil || to.Temporary {
-		r.service.sends.once(id, put, confirm)
+		r.service.sends.once(id, size, put, confirm)
 	} else if key := keyOf(id); r.service.ids.storedEarlier(key) {
 		confirm(to.Destination.String(), nil)
 	} else {
-		r.service.sends.once(id, func(done sendResult) { put(r.storeID(to, key, done)) }, confirm)
+		r.service.sends.once(id, size, func(done sendResult) { put(r.storeID(to, key, done)) }, confirm)
 	}
 }
 

@@ -52,6 +52,7 @@ func (r *request) partOf(index int, part sendbatch.Part) *request {
 	send.Text = part.Text
 	send.body = bytes.Clone(part.Body) // the budget counts only this part, so it must not pin the others
 	send.size = r.size - len(r.body) + len(part.Body)
+	send.batchSize = r.size
 	if r.ID != "" {
 		send.ID = sendbatch.PartID(r.ID, index)
 	}

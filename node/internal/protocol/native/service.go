@@ -139,6 +139,7 @@ type request struct {
 	reply   func(code uint64, answer message.DestinationAnswer)
 
 	traceState string // see broker.Message; only of BeginSendAs
+	batchSize  int    // of the request that this send is a part of
 
 	// Of a send that waits.
 	heldAt   time.Time

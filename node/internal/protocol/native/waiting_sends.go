@@ -81,11 +81,12 @@ func (r *request) putOrHold(to destinations.Resolution, done sendResult) {
 func (r *request) hold(
 	to destinations.Resolution, line string, cause error, done sendResult, task func(done sendResult),
 ) {
-	if !r.mayWait() {
+	isReply := r.Reply && to.Temporary && to.Host == ""
+	// A held reply must not give its caller more than the caller's storage quota.
+	if !r.mayWait() || isReply && errors.Is(cause, broker.ErrStorageQuota) {
 		done("", cause)
 		return
 	}
-	isReply := r.Reply && to.Temporary && to.Host == ""
 	if r.heldAt.IsZero() {
 		r.heldAt = time.Now()
 		r.patience = r.waitingTime(isReply)
@@ -98,7 +99,11 @@ func (r *request) hold(
 			}
 		}
 	}
-	switch err := r.service.waiting.add(r.runtime, line, r.size, !isReply, func() { task(later) }); {
+	held := &waitingRequest{
+		size: r.size, isReply: isReply, run: func() { task(later) },
+		deadline: r.heldAt.Add(r.patience), refuse: func(cause error) { later("", cause) },
+	}
+	switch err := r.service.waiting.add(r.runtime, line, cause, held); {
 	case err != nil && cause != nil:
 		done("", cause)
 	case err != nil:
@@ -126,18 +131,23 @@ func (r *request) sender() backpressure.Sender {
 	}
 }
 
-// authorizeAgain resolves the destination of a send that has waited, with the permissions that its user has now. The
-// client may have left meanwhile, and its last login then stays in force unless it was revoked.
+// authorizeAgain resolves the destination of a send that has waited, with the permissions that its user has now. If the
+// client has left meanwhile, the credentials of its last login must still be valid.
 func (r *request) authorizeAgain() (destinations.Resolution, error) {
 	s := r.service
-	switch login, err := s.Auth.Runtime(r.runtime); {
-	case s.waiting.stopped.Load():
+	if s.waiting.stopped.Load() {
 		return destinations.Resolution{}, journal.ErrStopped
-	case errors.Is(err, auth.ErrRevoked):
-		return destinations.Resolution{}, err
-	case err == nil && login.User().ID() == r.login.User().ID():
-		r.login = login
 	}
+	login, err := s.Auth.Runtime(r.runtime)
+	if errors.Is(err, auth.ErrLoginRequired) || err == nil && login.User().ID() != r.login.User().ID() {
+		if login, err = s.Auth.Restore(r.runtime, r.login.Permit()); err == nil {
+			login.Close()
+		}
+	}
+	if err != nil {
+		return destinations.Resolution{}, err
+	}
+	r.login = login
 	return r.resolve(r.At, destinations.Send)
 }
 
@@ -154,15 +164,15 @@ func (r *request) serveInTurn() {
 		return
 	}
 	if !isProbe && s.waiting.busy(r.runtime, rateLine) {
-		err := s.waiting.add(r.runtime, rateLine, r.size, true, func() {
+		inTurn := func() {
 			served := make(chan struct{})
 			s.schedule(r.runtime, func() {
 				r.serve()
 				close(served)
 			})
 			<-served
-		})
-		if err == nil {
+		}
+		if err := s.waiting.add(r.runtime, rateLine, nil, &waitingRequest{size: r.size, run: inTurn}); err == nil {
 			return
 		}
 	}

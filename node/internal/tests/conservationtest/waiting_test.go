@@ -14,6 +14,7 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
 	"github.com/hyroute/hyroute/internal/testbed/testclient"
+	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/server"
 )
@@ -153,4 +154,56 @@ func TestANewSubscriberGetsMoreRetainedMessagesThanItsBacklogHolds(t *testing.T)
 			}
 		}
 	})
+}
+
+func TestASendBehindAnotherKeepsItsOwnDeadline(t *testing.T) {
+	withConfig(t, oneMessage, func(t *testing.T, node *bubble.Node) {
+		q := node.Connect(host.Options{}).Queue("q")
+		must(0, q.Send(t.Context(), "first"))
+		var patient sync.WaitGroup
+		patient.Go(func() {
+			if _, err := sendWithin(time.Hour, q, "patient"); err != nil {
+				t.Error(err)
+			}
+		})
+		time.Sleep(time.Second)
+		_, err := sendWithin(2*time.Second, q, "hasty")
+		wantRefusal(t, "queue-full", err)
+		if got := consumeAll(t, node); got != "first patient" {
+			t.Errorf("the queue had %q", got)
+		}
+		patient.Wait()
+	})
+}
+
+func consumeAll(t *testing.T, node *bubble.Node, o ...host.Options) string {
+	got := make(chan string, 10)
+	must(node.Connect(append(o, host.Options{})[0]).Queue("q").Consume(t.Context(), func(d *host.Delivered) error {
+		got <- d.Text()
+		return nil
+	}))
+	time.Sleep(time.Minute)
+	var all []string
+	for len(got) > 0 {
+		all = append(all, <-got)
+	}
+	return strings.Join(all, " ")
+}
+
+func TestTheSendOfAClientThatHasLeftNeedsItsCredentialsToTheEnd(t *testing.T) {
+	for lasts, want := range map[time.Duration]string{time.Hour: "first held", 15 * time.Minute: "first"} {
+		withConfig(t, oneMessage+"\nauth: {jwt: {secret: "+secret+"}}", func(t *testing.T, node *bubble.Node) {
+			rights := []destinations.Right{{Pattern: "#", Send: true, CreateAddress: true}}
+			token := must(auth.Token{User: "ann", Expires: time.Now().Add(lasts), Rights: rights}.Sign([]byte(secret)))
+			r := node.Connect(host.Options{Token: token})
+			must(0, r.Queue("q").Send(t.Context(), "first"))
+			go sendWithin(time.Hour, r.Queue("q"), "held")
+			time.Sleep(time.Second)
+			r.Close()
+			time.Sleep(17 * time.Minute) // the node forgets the login
+			if got := consumeAll(t, node, host.Options{Token: tokenOf("worker")}); got != want {
+				t.Errorf("with a token for %v, the queue had %q", lasts, got)
+			}
+		})
+	}
 }
