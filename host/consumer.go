@@ -9,7 +9,7 @@ import (
 )
 
 // Consumer receives the messages of a queue or topic until Close, or until its context ends.
-type Consumer struct{ consumer *queues.Consumer }
+type Consumer struct{ intake *queues.Intake }
 
 func (d destination) consume(
 	ctx context.Context, handler func(*Delivered) error, given []ConsumeOptions,
@@ -40,7 +40,7 @@ func (d destination) consume(
 		}
 		return handler(d.runtime.delivered(head, body))
 	}
-	c, err := d.runtime.layers.queues.Consume(ctx, d.name, handle, queues.Options{
+	c, err := d.runtime.layers.queues.NewIntake(ctx, d.name, handle, queues.Options{
 		Durable: o.Durable, Credit: o.Credit, Priority: o.Priority, Concurrency: o.Concurrency, Selector: o.Selector,
 		Observe: o.Internal.Observe,
 	})
@@ -52,13 +52,17 @@ func (d destination) consume(
 
 // Close stops consuming. Unhandled messages go to other consumers, and running handlers keep theirs for as long as the
 // runtime lives. With Concurrency, Close waits up to 5 s for all handlers but one. A durable subscription remains.
-func (c *Consumer) Close(ctx context.Context) error { return publicError(c.consumer.Close(ctx, false)) }
+func (c *Consumer) Close(ctx context.Context) error { return c.close(ctx, false) }
 
 // CloseAndWait is Close, but waits until all handlers have returned and the node has their results. It fails if ctx
 // ends first, and the handlers then go on. A handler must not call it.
 func (c *Consumer) CloseAndWait(ctx context.Context) error {
-	return publicError(c.consumer.CloseAndWait(ctx))
+	return publicError(c.intake.Close(func(each *queues.Consumer) error { return each.CloseAndWait(ctx) }))
 }
 
 // Forget is Close, and also deletes a durable subscription.
-func (c *Consumer) Forget(ctx context.Context) error { return publicError(c.consumer.Close(ctx, true)) }
+func (c *Consumer) Forget(ctx context.Context) error { return c.close(ctx, true) }
+
+func (c *Consumer) close(ctx context.Context, forget bool) error {
+	return publicError(c.intake.Close(func(each *queues.Consumer) error { return each.Close(ctx, forget) }))
+}

@@ -99,6 +99,10 @@ func (d *deliveries) deliver(e *engine.Deliver) {
 		runtime: d.loop.runtime, local: e.Msg, generation: d.loop.generation,
 	}
 	if isControl(&content) && !m.plain {
+		if d.loop.endpoints.hasHandedOver(e.At()) {
+			d.loop.endpoints.refuseAbsent(m, e.Delivery)
+			return
+		}
 		handled := d.control(m, e.Delivery)
 		if handled {
 			return

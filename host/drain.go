@@ -1,19 +1,28 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/engine"
+	"github.com/hyroute/hyroute/runtime/message"
 )
 
 const (
-	drainListenerTime = 10 * time.Second
-	// drainReplyTime is shorter, because a client may have vanished unnoticed, and all others wait meanwhile.
+	drainWorkTime = 20 * time.Second
+	// drainAdmitTime is how long new work may be taken, which leaves it the rest of drainWorkTime.
+	drainAdmitTime = 10 * time.Second
+	// A call is stalled after one to two times drainStallTime. That is random, so that one of two runtimes yields first.
+	drainStallTime = time.Second
+	// drainResponseTime is for a response that follows its listener. It is shorter, because some never come.
+	drainResponseTime = 10 * time.Second
+	// drainReplyTime is shorter still, because a client may have vanished unnoticed, and all others wait meanwhile.
 	drainReplyTime     = 5 * time.Second
 	drainNodeTime      = 5 * time.Second
 	drainCheckInterval = 10 * time.Millisecond
@@ -21,24 +30,103 @@ const (
 	drainLingerTime = 2 * time.Second
 )
 
-// Drain is Close for a deploy. Running listeners get 10 s to finish, and all other messages go to the next owner of the
-// runtime's names. With Options.Store they stay in the store for the next run instead. See docs/addresses.md.
+// Drain is Close for a deploy. Running listeners, jobs and streams get 20 s to finish, and all other work goes to the
+// next run. See docs/addresses.md.
 func (r *Runtime) Drain() error {
-	var named []*Endpoint
-	r.onLoop(func(l *loop) { named = slices.DeleteFunc(l.endpoints.all(), (*Endpoint).isNameless) })
-	for _, e := range named {
-		e.mailbox.stop()
-	}
+	var endpoints []*Endpoint
+	r.onLoop(func(l *loop) {
+		endpoints = slices.DeleteFunc(l.endpoints.all(), func(e *Endpoint) bool { return e.internal })
+	})
 	began := time.Now()
-	r.awaitOnLoop(drainListenerTime, func(*loop) bool { return !slices.ContainsFunc(named, (*Endpoint).isBusy) })
+	r.finishWork(listenerWork{r, endpoints, began}, r.layers.queues, r.streams)
 	r.awaitOnLoop(drainReplyTime-time.Since(began), repliesSettled)
 	if r.options.Store == "" {
 		// Peers accept messages from a name only while it is this runtime's, so the last ones go first.
 		r.layers.close() // Close returns its error
 		r.awaitOnLoop(layer.Grace, func(l *loop) bool { return l.outbox.waiting == 0 })
-		r.handOverNames(named)
+		r.handOverNames(slices.DeleteFunc(endpoints, (*Endpoint).isNameless))
 	}
 	return r.Close()
+}
+
+// finishWork stops taking work, and waits a limited time for what is running. A stalled call may be waiting for a
+// runtime that drains too, and that waits for this one, so work is taken again meanwhile.
+func (r *Runtime) finishWork(kinds ...layer.Work) {
+	patience := drainStallTime + rand.N(drainStallTime)
+	firstSeen := map[any]time.Time{}
+	hasStalled := func(kind layer.Work) (stalled bool) {
+		for _, call := range kind.Calls() {
+			firstSeen[call] = cmp.Or(firstSeen[call], time.Now())
+			stalled = stalled || time.Since(firstSeen[call]) > patience
+		}
+		return stalled
+	}
+	busy := func() bool { return slices.ContainsFunc(kinds, layer.Work.Busy) }
+	for began := time.Now(); ; {
+		mayAdmit := time.Since(began) < drainAdmitTime && busy()
+		stalled := make([]bool, len(kinds))
+		for i, kind := range kinds {
+			stalled[i] = mayAdmit && hasStalled(kind)
+		}
+		admits := slices.Contains(stalled, true)
+		for i, kind := range kinds {
+			kind.Admit(admits, stalled[i])
+		}
+		if !admits && (!busy() || time.Since(began) > drainWorkTime) {
+			return
+		}
+		select {
+		case <-time.After(drainCheckInterval):
+		case <-r.done:
+			return
+		}
+	}
+}
+
+// listenerWork is the layer.Work of the listeners of some endpoints.
+type listenerWork struct {
+	runtime   *Runtime
+	endpoints []*Endpoint
+	began     time.Time
+}
+
+func (w listenerWork) Busy() bool {
+	return slices.ContainsFunc(w.endpoints, func(e *Endpoint) bool {
+		e.mailbox.mu.Lock()
+		defer e.mailbox.mu.Unlock()
+		return e.mailbox.busy > 0 || e.mailbox.open.any() && time.Since(w.began) < drainResponseTime
+	})
+}
+
+func (w listenerWork) Calls() []any {
+	var calls []any
+	ran := w.runtime.onLoop(func(l *loop) {
+		for _, p := range l.outbox.unsettled() {
+			from := l.endpoints.get(p.event.From)
+			if from == nil || from.internal || l.endpoints.get(p.event.To) != nil {
+				continue
+			}
+			if p.request != 0 || !isResponse(p.content) {
+				calls = append(calls, p.event.Msg)
+			}
+		}
+	})
+	if !ran {
+		return nil
+	}
+	return calls
+}
+
+// isResponse reports whether an encoded message is a reply or a control packet. Neither waits for a listener.
+func isResponse(content []byte) bool {
+	c, err := message.ReadContent(content)
+	return err == nil && c.Response
+}
+
+func (w listenerWork) Admit(stalled, _ bool) {
+	for _, e := range w.endpoints {
+		e.mailbox.withhold(!stalled)
+	}
 }
 
 // finishListeners gives the listener calls whose senders wait for them a moment to return, and fails the senders of
@@ -56,7 +144,7 @@ func (r *Runtime) finishListeners() {
 		for _, e := range l.endpoints.all() {
 			for _, m := range e.mailbox.running() {
 				if m != own && !e.internal && !e.acknowledgesFirst(m) {
-					e.mailbox.stop()
+					e.mailbox.withhold(true)
 					messages = append(messages, m)
 				}
 			}
@@ -155,21 +243,4 @@ func repliesSettled(l *loop) bool {
 		}
 	}
 	return true
-}
-
-// isBusy reports whether a worker is handling one of the endpoint's messages, or a response may yet follow.
-func (e *Endpoint) isBusy() bool {
-	e.mailbox.mu.Lock()
-	defer e.mailbox.mu.Unlock()
-	return e.mailbox.busy > 0 || e.mailbox.open.any()
-}
-
-// stop keeps other runtimes' messages from the workers. Local ones pass, because a running listener may need them.
-func (mb *mailbox) stop() {
-	mb.mu.Lock()
-	defer mb.mu.Unlock()
-	mb.stopped = true
-	if mb.paused == nil {
-		mb.paused = map[string][]*Message{}
-	}
 }

@@ -74,6 +74,60 @@ func TestDrainLeavesEachRequestToExactlyOneRun(t *testing.T) {
 	})
 }
 
+// Requests never cease, and each one needs the next backend. So whatever a drain lets in stalls again.
+func TestBackendsThatAskEachOtherDrainTogetherUnderLoad(t *testing.T) {
+	for _, size := range []int{2, 3} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := bubble.Start(t, server.Config{})
+				address := func(i int) string { return fmt.Sprint("hyperty://localhost/backend", i%size) }
+				var handled sync.Map
+				start := func(i int) *host.Runtime {
+					options := host.Options{Name: fmt.Sprint("backend", i), Concurrency: 64, NoDirect: true, Dial: n.Network.Dial}
+					me, err := host.Connect(context.Background(), delayed(n, 5*time.Millisecond).URL, options)
+					testbed.Check(t, err)
+					t.Cleanup(func() { me.Close() })
+					_, err = me.Register(address(i)+"/lookup", func(m *host.Message) { m.Reply("found") })
+					testbed.Check(t, err)
+					me.Listen(func(m *host.Message) {
+						if _, again := handled.LoadOrStore(m.Text(), true); again {
+							t.Errorf("request %s ran twice", m.Text())
+						}
+						time.Sleep(300 * time.Millisecond)
+						if _, err := me.Request(t.Context(), address(i+1)+"/lookup", ""); err != nil {
+							t.Errorf("lookup for %s: %v", m.Text(), err)
+						}
+						m.Reply("done")
+					})
+					return me
+				}
+				var all sync.WaitGroup
+				for i := range size {
+					old := start(i)
+					testbed.Check(t, old.Ready(t.Context()))
+					start(i)
+					all.Go(func() {
+						time.Sleep(2 * time.Second)
+						if err := old.Drain(); err != nil {
+							t.Error(err)
+						}
+					})
+				}
+				for i := range 150 {
+					client := n.Connect(host.Options{})
+					all.Go(func() {
+						time.Sleep(time.Duration(i) * 100 * time.Millisecond)
+						if _, err := client.Request(t.Context(), address(i), fmt.Sprint(i)); err != nil {
+							t.Errorf("request %d: %v", i, err)
+						}
+					})
+				}
+				all.Wait()
+			})
+		})
+	}
+}
+
 func TestDrainFinishesTheWorkThatHasBegun(t *testing.T) {
 	for name, listener := range map[string]func(me *host.Runtime, m *host.Message){
 		"in another goroutine": func(_ *host.Runtime, m *host.Message) {

@@ -60,6 +60,11 @@ func (t *endpointTable) register(e *Endpoint) *Error {
 // beginHandover makes the refusals of closed endpoints say that their names have moved.
 func (t *endpointTable) beginHandover() { t.handsOver = true }
 
+// hasHandedOver reports whether messages to an address belong to the next run.
+func (t *endpointTable) hasHandedOver(a address.Address) bool {
+	return t.handsOver && t.byAddress[a] == nil
+}
+
 func (t *endpointTable) holdAck(m *Message) { t.acks.add(m) }
 
 func (t *endpointTable) endTurn() { t.acks.endTurn(t.loop) }

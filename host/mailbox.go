@@ -17,7 +17,6 @@ type mailbox struct {
 	queue   []*Message
 	popped  int // how many messages at the front of queue were already taken
 	workers []*worker
-	stopped bool   // workers get only local messages
 	busy    int    // how many workers have a message
 	begun   uint64 // how many messages workers have taken
 	open    openRequests
@@ -25,6 +24,7 @@ type mailbox struct {
 	answers    map[*call]struct{}    // see watchAnswer
 	holdUp     *layer.HoldUpMonitor  // nil at the endpoints of layers and nodes
 	paused     map[string][]*Message // by paused sender, the messages that were passed over
+	withheld   map[string]bool       // see withhold: the senders that are paused only for that; nil otherwise
 	passedOver int                   // messages in paused
 	unparking  []chan struct{}       // the parked workers that wait for a turn
 	lastTurn   time.Time             // when a parked worker last went on

@@ -90,6 +90,7 @@ func (mb *mailbox) pause(from string) {
 	if mb.paused == nil {
 		mb.paused = map[string][]*Message{}
 	}
+	delete(mb.withheld, from)
 	if _, already := mb.paused[from]; !already {
 		mb.paused[from] = nil
 	}
@@ -99,6 +100,29 @@ func (mb *mailbox) pause(from string) {
 func (mb *mailbox) resume(from string) {
 	mb.mu.Lock()
 	defer mb.mu.Unlock()
+	mb.unpause(from)
+}
+
+// withhold begins or ends keeping other runtimes' messages from the workers. Local ones pass, because a running
+// listener may need them.
+func (mb *mailbox) withhold(on bool) {
+	mb.mu.Lock()
+	defer mb.mu.Unlock()
+	if mb.paused == nil {
+		mb.paused = map[string][]*Message{}
+	}
+	if !on {
+		for from := range mb.withheld {
+			mb.unpause(from)
+		}
+		mb.withheld = nil
+	} else if mb.withheld == nil {
+		mb.withheld = map[string]bool{}
+	}
+}
+
+// unpause is resume for a caller that holds mu.
+func (mb *mailbox) unpause(from string) {
 	messages := mb.paused[from]
 	delete(mb.paused, from)
 	mb.passedOver -= len(messages)
@@ -114,9 +138,11 @@ func (mb *mailbox) takeUnpaused() *Message {
 		mb.queue[mb.popped] = nil
 		mb.popped++
 		earlier, paused := mb.paused[m.From]
-		withheld := mb.stopped && m.local == 0
-		if !paused && !withheld {
-			return m
+		if !paused {
+			if mb.withheld == nil || m.local != 0 {
+				return m
+			}
+			mb.withheld[m.From] = true
 		}
 		mb.paused[m.From] = append(earlier, m)
 		mb.passedOver++

@@ -45,3 +45,30 @@ func TestClosingDoesNotWaitForAHandlerThatEndedItsGoroutine(t *testing.T) {
 		host.Check(t, consumer.CloseAndWait(limit))
 	})
 }
+
+func TestCloseAndWaitFailsUnlessTheNodeHasAllResults(t *testing.T) {
+	for name, nodeAway := range map[string]bool{"a job runs": false, "the node is away": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				node := serveInBubble(t, "")
+				queue := node.Connect(host.Options{}).Queue("jobs")
+				consumer, err := queue.Consume(t.Context(), func(*host.Delivered) error {
+					<-t.Context().Done()
+					return nil
+				})
+				host.Check(t, err)
+				if nodeAway {
+					node.Close()
+				} else {
+					host.Check(t, queue.Send(t.Context(), "job"))
+				}
+				synctest.Wait()
+				limit, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				if consumer.CloseAndWait(limit) == nil {
+					t.Error("it has succeeded")
+				}
+			})
+		})
+	}
+}

@@ -69,6 +69,27 @@ func TestReplicasAnswerRequestsThroughOneQueueForAnswers(t *testing.T) {
 	})
 }
 
+func TestAWorkerCannotTellTheCorrelationIDOfAnotherRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := serveInBubble(t, "")
+		serveQuotes(t, node.Connect(host.Options{}), func(m *host.Delivered) error { return m.Reply(m.CorrelationID) })
+		seen := map[string]bool{}
+		for range 2 {
+			me := node.Connect(host.Options{})
+			for range 3 {
+				answer, err := me.Queue("quotes").Request(t.Context(), "")
+				host.Check(t, err)
+				// A counter leaves one end of the ID the same, also with a random prefix or suffix.
+				id := answer.Text()
+				if len(id) < 16 || seen[id[:8]] || seen[id[len(id)-8:]] {
+					t.Fatalf("%q can be guessed", id)
+				}
+				seen[id[:8]], seen[id[len(id)-8:]] = true, true
+			}
+		}
+	})
+}
+
 func TestExpiredRequestIsNotHandledLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := serveInBubble(t, "")

@@ -209,8 +209,8 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
   }
 
   /**
-   * Closes for a deploy: running listeners get 10 s to finish, and all other messages go to the next owner of this
-   * runtime's names (docs/addresses.md, "Deploying a backend").
+   * Closes for a deploy: running listeners, jobs and streams get 20 s to finish, and all other work goes to the next
+   * run (docs/addresses.md, "Deploying a backend").
    */
   drain(): Promise<void>;
   async drain(none?: unknown): Promise<void> {

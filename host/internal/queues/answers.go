@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -208,6 +210,19 @@ func (a *answers) remove(id string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.waiting, id)
+}
+
+// awaited returns the correlation IDs of the requests that wait.
+func (a *answers) awaited() []string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Collect(maps.Keys(a.waiting))
+}
+
+func (a *answers) awaitsAny(ids []string) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.ContainsFunc(ids, func(id string) bool { return a.waiting[id] != nil })
 }
 
 // receive drops an answer that nobody waits for, because it is late or a duplicate.

@@ -31,6 +31,10 @@ type Client struct {
 	answers       answers
 	topicServices topicServices
 
+	intakes sync.Map // its keys are the *Intake that a drain closes
+	// earlierCalls is set by a drain: the requests that were waiting when it began. Later ones might never cease.
+	earlierCalls atomic.Pointer[[]string]
+
 	consuming     context.Context // ends when no more handlers may start
 	stopConsuming context.CancelFunc
 

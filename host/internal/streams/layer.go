@@ -41,11 +41,14 @@ type Layer struct {
 	public        func(error) error
 	handler       atomic.Pointer[Handler]
 	incoming      atomic.Int64
+	handlers      atomic.Int64 // that are running
 	turns, queued limiter
 
 	mu     sync.Mutex
 	links  map[key]*link
 	closed *layer.Error
+	// draining tells senders that there is no room, so they repeat their offers until the next run takes them.
+	draining bool
 }
 
 // New returns the stream layer of a runtime. public converts an error to the type that the application sees. The layer
@@ -94,7 +97,7 @@ func (ly *Layer) Send(ctx context.Context, transfer Transfer) (int64, error) {
 func (ly *Layer) add(l *link) bool {
 	ly.mu.Lock()
 	closed := ly.closed
-	full := l.key.incoming() && ly.full(l.peer)
+	full := l.key.incoming() && (ly.draining && l.peer != "" || ly.full(l.peer))
 	if closed == nil && !full {
 		ly.links[l.key] = l
 		if l.key.incoming() {
@@ -102,10 +105,10 @@ func (ly *Layer) add(l *link) bool {
 		}
 	}
 	ly.mu.Unlock()
-	if closed != nil {
-		l.close(closed)
-	} else if full {
+	if full {
 		l.fail("too-many", nil)
+	} else if closed != nil {
+		l.close(closed)
 	}
 	return closed == nil && !full
 }
@@ -203,9 +206,33 @@ func (ly *Layer) linkOf(m *layer.Incoming, packet Packet) *link {
 	added := ly.add(link)
 	if added {
 		link.keepAlive()
-		go stream.serve(*handler)
+		ly.handlers.Add(1)
+		go func() {
+			defer ly.handlers.Add(-1)
+			stream.serve(*handler)
+		}()
 	}
 	return link
+}
+
+// Busy implements layer.Work.
+func (ly *Layer) Busy() bool { return len(ly.all()) > 0 || ly.handlers.Load() > 0 }
+
+// Calls implements layer.Work.
+func (ly *Layer) Calls() (calls []any) {
+	for _, l := range ly.all() {
+		if l.waitsForRoom.Load() {
+			calls = append(calls, l)
+		}
+	}
+	return calls
+}
+
+// Admit implements layer.Work.
+func (ly *Layer) Admit(stalled, _ bool) {
+	ly.mu.Lock()
+	defer ly.mu.Unlock()
+	ly.draining = !stalled
 }
 
 // refuse makes new streams fail with cause, and returns the open streams.

@@ -63,6 +63,8 @@ type link struct {
 	direct   atomic.Bool // the latest packet did not take the relay
 	drained  atomic.Bool // the receiver has read everything
 	inDoubt  atomic.Bool // the sender has sent everything, so the receiver may succeed even if this end fails
+
+	waitsForRoom atomic.Bool // the peer has turned the offer away, and has not accepted it since
 }
 
 func newLink(owner *Layer, key key, local, remote string, offer Offer) *link {
@@ -175,6 +177,9 @@ func (l *link) probe() bool {
 // receive handles a packet, and reports whether it needs a pong.
 func (l *link) receive(packet Packet) bool {
 	l.heard.Add(1)
+	if packet.Kind == KindCredit {
+		l.waitsForRoom.Store(false)
+	}
 	switch {
 	case packet.Kind == KindOffer || packet.Kind == KindPing:
 		return true
@@ -185,6 +190,7 @@ func (l *link) receive(packet Packet) bool {
 			cause = errors.New(abort.Text)
 		}
 		if abort.Reason == "too-many" && !l.key.incoming() {
+			l.waitsForRoom.Store(true)
 			l.known.Store(false) // the sender offers it again
 			break
 		}

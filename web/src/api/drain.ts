@@ -1,6 +1,7 @@
 // The steps that `drain` adds to `close`. host/drain.go has the same ones.
 import { nameOf } from "../base/address.ts";
 import { startTimer, waitAtMost } from "../base/async.ts";
+import type { Work } from "../layers/port.ts";
 import type { EndpointTable } from "./endpoints.ts";
 import type { Inbox } from "./inbox.ts";
 import type { RuntimePort } from "./port.ts";
@@ -14,8 +15,14 @@ interface Parts {
   readonly options: { readonly home: { readonly url: string } };
 }
 
-const listenerTime = 10_000;
-// Shorter, because a client may have vanished unnoticed, and all others wait meanwhile.
+const workTime = 20_000;
+// New work is taken only so long, which leaves it the rest of `workTime`.
+const admitTime = 10_000;
+// A call is stalled after one to two times this. The time is random, so that one of two runtimes yields first.
+const stallTime = 1000;
+// For a response that follows its listener. Shorter, because some requests are never answered.
+const responseTime = 10_000;
+// Shorter still, because a client may have vanished unnoticed, and all others wait meanwhile.
 const replyTime = 5000;
 const nodeTime = 5000;
 const checkInterval = 10;
@@ -24,16 +31,43 @@ const lingerTime = 2000;
 
 const sleep = (delay: number): Promise<void> => new Promise((resolve) => startTimer(delay, resolve));
 
+/** The work of the listeners of these inboxes. */
+export function listenerWork(inboxes: Inbox[], calls: Work["calls"]): Work {
+  const responsesDue = performance.now() + responseTime;
+  return {
+    get busy() {
+      return inboxes.some((inbox) => inbox.runs.length > 0 || (inbox.mayRespond && performance.now() < responsesDue));
+    },
+    calls,
+    admit(stalled) {
+      for (const inbox of inboxes) inbox.withhold(!stalled);
+    },
+  };
+}
+
 /**
- * Stops calling the listeners of these inboxes, and waits a limited time for the work that has begun. `replies` returns
- * a promise for each reply that is on its way.
+ * Stops taking work, and waits a limited time for what is running. A stalled call may be waiting for a runtime that
+ * drains too, and that waits for this one, so work is taken again meanwhile. `replies` returns a promise for each reply
+ * that is on its way.
  */
-export async function finishListeners(inboxes: Inbox[], replies: () => Promise<unknown>[]): Promise<void> {
-  for (const inbox of inboxes) inbox.stop();
+export async function finishWork(kinds: () => Work[], replies: () => Promise<unknown>[]): Promise<void> {
   const began = performance.now();
-  const timeLeft = (limit: number): number => Math.max(began + limit - performance.now(), 0);
-  while (inboxes.some((inbox) => inbox.busy) && timeLeft(listenerTime) > 0) await sleep(checkInterval);
-  await waitAtMost(timeLeft(replyTime), Promise.allSettled(replies()));
+  const elapsed = (): number => performance.now() - began;
+  const patience = stallTime * (1 + Math.random());
+  const firstSeen = new WeakMap<object, number>();
+  const isStalled = (call: object): boolean => {
+    if (!firstSeen.has(call)) firstSeen.set(call, elapsed());
+    return elapsed() - firstSeen.get(call)! > patience;
+  };
+  const busy = (): boolean => kinds().some((kind) => kind.busy);
+  for (;;) {
+    const mayAdmit = elapsed() < admitTime && busy();
+    const stalled = kinds().filter((kind) => mayAdmit && [...kind.calls()].filter(isStalled).length > 0);
+    for (const kind of kinds()) kind.admit(stalled.length > 0, stalled.includes(kind));
+    if (stalled.length === 0 && (!busy() || elapsed() > workTime)) break;
+    await sleep(checkInterval);
+  }
+  await waitAtMost(Math.max(replyTime - elapsed(), 0), Promise.allSettled(replies()));
 }
 
 /** Gives up the names of these inboxes, and stays to turn away the messages that are still on their way. */

@@ -74,7 +74,7 @@ export class Inbox {
   #stopWatching: (() => void) | undefined;
   #holdUp: HoldUpMonitor | undefined;
   #openRequests: OpenRequests | undefined;
-  // The messages that `stop` keeps from the listeners.
+  // The messages that `withhold` keeps from the listeners.
   #withheld: Delivery[] | undefined;
 
   constructor(address: string, hooks: InboxHooks) {
@@ -87,9 +87,9 @@ export class Inbox {
     return this.#listeners.length > 0 || this.#running.length > 0 ? this.#running : this.#loops;
   }
 
-  /** Whether a listener is running, or may yet respond to a request. */
-  get busy(): boolean {
-    return this.runs.length > 0 || !!this.#openRequests?.any;
+  /** Whether a listener that has finished may yet respond to a request. */
+  get mayRespond(): boolean {
+    return !!this.#openRequests?.any;
   }
 
   canPark(run: Run): boolean {
@@ -140,13 +140,18 @@ export class Inbox {
     this.drain();
   }
 
-  /** Keeps other runtimes' messages from the listeners. Local ones pass, because a running listener may need them. */
-  stop(): void {
-    const queued = this.queue.list();
-    this.#withheld ??= [];
-    this.queue.clear();
+  /**
+   * Begins or ends keeping other runtimes' messages from the listeners. Local ones pass, because a running listener may
+   * need them.
+   */
+  withhold(on: boolean): void {
+    if (on === !!this.#withheld) return;
+    const waiting = this.#withheld ?? this.queue.list();
+    this.#withheld = on ? [] : undefined;
+    if (on) this.queue.clear();
     for (const run of this.#running) this.queue.lock(run.delivery);
-    for (const delivery of queued) this.#enqueue(delivery);
+    for (const delivery of waiting) this.#enqueue(delivery);
+    this.drain();
   }
 
   #enqueue(delivery: Delivery): void {

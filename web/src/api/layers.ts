@@ -1,6 +1,6 @@
 import type { HyrouteError } from "../base/errors.ts";
 import type { RoomStats } from "../base/room-stats.ts";
-import type { Layer, Port } from "../layers/port.ts";
+import type { Layer, Port, Work } from "../layers/port.ts";
 import { DestinationService } from "../layers/queues/destination-service.ts";
 import { isControlRequest } from "../layers/queues/requests.ts";
 import { Rooms } from "../layers/rooms/room.ts";
@@ -59,6 +59,11 @@ export class Layers {
     const rooms = this.#used.find((layer) => layer instanceof Rooms)?.stats() ?? [];
     const prefetched = this.#used.find((layer) => layer instanceof DestinationService)?.waiting ?? 0;
     return { rooms, waiting: rooms.reduce((sum, room) => sum + room.waiting, prefetched) };
+  }
+
+  /** The layers that `drain` waits for. Both exist from then on, so that they begin no work unnoticed. */
+  work(): Work[] {
+    return [this.queues(), this.streams()];
   }
 
   /** Flushes and leaves. Undefined if there is nothing to wait for. */

@@ -1,10 +1,11 @@
-// A deploy with `drain`. host/drain_test.go is the same in Go, and e2e/guides has it under load.
+// The details of `drain`. node/internal/tests/deploytest has each kind of work, and e2e/guides has a deploy under load.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import WebSocket from "ws";
 import { fileStore } from "../../dist/node.js";
 import { collect, open, sharedNode } from "./clients.mjs";
 
@@ -28,11 +29,26 @@ async function drainBusy(t, old) {
   return answers;
 }
 
-test("a running listener answers, and a waiting request goes to the next run", async (t) => {
-  const old = await node.join(t, { name: "busy" });
-  const next = await open(t, node.url, { name: "busy", warning() {} });
+test("a request that is on its way when the old run gives up its name reaches the next run", async (t) => {
+  const old = await node.join(t, { name: "late" });
+  old.on("message", (message) => message.reply("old"));
+  const next = await open(t, node.url, { name: "late", warning() {} });
   next.on("message", (message) => message.reply("next"));
-  assert.deepEqual(await Promise.all(await drainBusy(t, old)), ["old", "next"]);
+  let heard = Promise.resolve();
+  class SlowSocket extends WebSocket {
+    emit(name, ...details) {
+      if (name !== "message") return super.emit(name, ...details);
+      void heard.then(() => super.emit(name, ...details));
+      return true;
+    }
+  }
+  const client = await node.join(t, { WebSocket: SlowSocket });
+  await client.request(old.address, 1);
+  heard = sleep(1000); // the client learns of the move only then
+  const drained = old.drain();
+  await sleep(500);
+  assert.equal((await client.request(old.address, 2)).value, "next");
+  await drained;
 });
 
 test("a response that follows its listener, and needs a local request, is waited for", async (t) => {

@@ -31,6 +31,13 @@ test("close keeps all running jobs, returns the others, and can wait for the res
   ]);
 });
 
+test("close with a wait fails if the node has not done what it asks", async (t) => {
+  const worker = await node.join(t);
+  const consumer = await worker.topic("forgotten").subscribe(() => {}, { durable: "mine" });
+  await worker.close();
+  await assert.rejects(consumer.close({ wait: 5000, forget: true }), { code: "closed" });
+});
+
 test("a runtime that closes counts an attempt only against the job that it has begun", async (t) => {
   const [worker, other] = [await node.join(t), await node.join(t)];
   const [started, taken] = [collect(), collect(3)];

@@ -29,6 +29,16 @@ test("replicas answer requests through one queue for answers, and duplicates are
   assert.deepEqual(warnings, []);
 });
 
+test("a worker cannot tell the correlation ID of another request from its own", async (t) => {
+  const worker = await node.join(t);
+  await worker.queue("ids").consume((message) => message.reply(message.correlationId));
+  const ids = [];
+  for (const me of [await node.join(t), await node.join(t)])
+    for (const _ of [1, 2, 3]) ids.push((await me.queue("ids").request("")).value);
+  // A counter leaves one end of the ID the same, also with a random prefix or suffix.
+  for (const part of [(id) => id.slice(0, 8), (id) => id.slice(-8)]) assert.equal(new Set(ids.map(part)).size, 6, ids);
+});
+
 test("a request fails at its deadline, and is not handled later", async (t) => {
   const [me, worker] = [await node.join(t), await node.join(t)];
   const queue = me.queue("expiring");

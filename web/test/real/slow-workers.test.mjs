@@ -22,3 +22,18 @@ test("a busy worker gives back the jobs that it has not begun", async (t) => {
   await queue.send("fresh");
   assert.deepEqual(await resumed, [0, "fresh"]);
 });
+
+test("a worker whose handler blocks the event loop gives back the jobs behind it", async (t) => {
+  const [slow, other] = [await node.join(t), await node.join(t)];
+  const [attached, ran] = [collect(), collect(3)];
+  const queue = other.queue("blocking");
+  for (const value of ["wait", "block", 1, 2, 3]) await queue.send(value);
+  await slow.queue("blocking").consume(({ value }) => {
+    if (value === "wait") return attached;
+    if (value === "block") Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000);
+    else ran.add("slow");
+  });
+  await queue.consume(() => ran.add("other"));
+  attached.add();
+  assert.ok((await ran).includes("other"));
+});

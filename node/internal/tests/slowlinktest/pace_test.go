@@ -88,26 +88,30 @@ func TestSlowWorkerSharesItsJobs(t *testing.T) {
 
 // Jobs are on their way whenever the worker gives some back.
 func TestGivingBackKeepsTheOrder(t *testing.T) {
+	const size = 10_000
 	eachKind(t, func(t *testing.T, kind consumerKind) {
 		node := bubble.Start(t, server.Config{})
 		backend := node.Connect(host.Options{})
-		worker, _ := connectFar(node, 200*time.Millisecond)
+		worker, router := connectFar(node, 200*time.Millisecond)
 		var got record[string]
 		var want []string
 		kind.consume(t, worker, func(m *host.Delivered) {
-			got.add(m.Text())
+			got.add(strings.TrimSpace(m.Text()))
 			if strings.HasSuffix(m.Text(), "0") {
 				time.Sleep(3 * time.Second)
 			}
 		})
 		for n := range 60 {
 			want = append(want, fmt.Sprint(n))
-			kind.send(t, backend, want[n], host.Properties{})
+			kind.send(t, backend, strings.Repeat(" ", size)+want[n], host.Properties{})
 			time.Sleep(50 * time.Millisecond)
 		}
 		time.Sleep(time.Minute)
 		if !slices.Equal(got.all(), want) {
 			t.Errorf("the worker ran %v", got.all())
+		}
+		if copies := int(router.Down.Bytes() / size); copies < len(want)+10 {
+			t.Errorf("the node sent %d jobs, so the worker gave back too few", copies)
 		}
 	}, queueKind)
 }

@@ -63,6 +63,11 @@ export class Answers {
     return { replyTo: this.#at, correlationId: caller.id };
   }
 
+  /** The requests that wait. */
+  get callers(): ReadonlySet<Caller> {
+    return this.#callers;
+  }
+
   /** Fails the requests that wait. */
   stop({ code }: HyrouteError): void {
     for (const { target, answer, id } of this.#callers) answer.reject(rejection(code, target, !!id));

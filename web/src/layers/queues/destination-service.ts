@@ -6,7 +6,7 @@ import type { Slot } from "../../base/resource.ts";
 import { Sequencer } from "../../base/sequencer.ts";
 import { type Body, formCbor, formJson, formText } from "../../base/value.ts";
 import { runOf, setUp } from "../hibernation.ts";
-import type { Layer, Port, TimeLimit } from "../port.ts";
+import type { Layer, Port, TimeLimit, Work } from "../port.ts";
 import { closeTime, sleep, withFreshLogin, within } from "../waiting.ts";
 import { Answers, type Caller } from "./answers.ts";
 import { readPages } from "./browse.ts";
@@ -22,6 +22,7 @@ import {
   type PropertyValue,
   qualify,
 } from "./destinations.ts";
+import { Intake } from "./intake.ts";
 import { extendedFields, selectorOf } from "./properties.ts";
 import { type Head, line, Requests, retryDelay } from "./requests.ts";
 import { SendOrder } from "./send-order.ts";
@@ -60,16 +61,19 @@ export interface Outgoing extends Body {
 }
 
 /** The layer of queues and topics. */
-export class DestinationService implements Layer {
+export class DestinationService implements Layer, Work {
   readonly #port: Port;
   readonly #requests: Requests;
   readonly #topics: TopicServices;
   readonly #consumers = new Set<QueueConsumer>();
+  readonly #intakes = new Set<Intake>();
   readonly #order = new Sequencer();
   // The sends that are under way, or that wait for a Blob.
   readonly #sending = new Set<Outgoing>();
   readonly #sends: SendOrder;
   #answers: Answers | undefined;
+  // Set by a drain: the requests that were waiting when it began. Later ones might never cease.
+  #earlierCalls: Caller[] | undefined;
   // Why no more calls are taken. Sends that were taken go on until the requests end.
   #closed: HyrouteError | undefined;
 
@@ -87,6 +91,24 @@ export class DestinationService implements Layer {
   /** The deliveries that wait for a handler. */
   get waiting(): number {
     return [...this.#consumers].reduce((sum, consumer) => sum + consumer.waiting, 0);
+  }
+
+  get busy(): boolean {
+    return (
+      [...this.#consumers].some((consumer) => consumer.idle) ||
+      [...this.#intakes].some((intake) => intake.opening) ||
+      !!this.#earlierCalls?.some((caller) => this.#answers!.callers.has(caller))
+    );
+  }
+
+  calls(): Iterable<Caller> {
+    return this.#answers?.callers ?? [];
+  }
+
+  // A cycle of calls that has one to a name is broken by the listeners of that name.
+  admit(_stalled: boolean, own: boolean): void {
+    this.#earlierCalls ??= [...this.calls()];
+    for (const intake of this.#intakes) intake.admit(own);
   }
 
   /** The fully qualified name. Throws `bad-address`. */
@@ -168,7 +190,13 @@ export class DestinationService implements Layer {
     if (typeof handler !== "function") throw badOption(`${at}: handler`, "a function", handler);
     const start = (slot?: Slot<SavedConsumer>): Promise<QueueConsumer> => this.#consume(at, handler, options, slot);
     const consumer = await setUp(this.#port, "consumer", options.durable || at, start);
-    return { close: (how) => consumer.close(how ?? {}) };
+    const intake = new Intake(consumer, (concurrency) =>
+      this.#consume(at, handler, { ...options, concurrency, credit: concurrency }),
+    );
+    // Running work may wait for a temporary queue, or for a plain subscription that it makes during a drain.
+    const isPrivate = at.startsWith("temp-") || (this.#earlierCalls && !consumer.leased);
+    if (!isPrivate) this.#intakes.add(intake);
+    return { close: (how) => intake.close(how ?? {}, () => this.#intakes.delete(intake)) };
   }
 
   async #consume(

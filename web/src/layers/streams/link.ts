@@ -49,6 +49,8 @@ export class Link {
   onUnreachable: ((cause: HyrouteError) => void) | undefined;
   /** The peer has been offered the stream, and had room for it. */
   known: boolean;
+  /** The peer has turned the offer away, and has not accepted it since. */
+  waitsForRoom = false;
   ended = false;
   /** The bytes that are skipped because the receiver has them. */
   resumed = 0;
@@ -162,12 +164,14 @@ export class Link {
   /** Handles a packet. If it needs an answer, the result tells whether that was delivered. */
   receive(packet: Packet): Promise<boolean> | undefined {
     this.#heard++;
+    if (packet.kind === Kind.credit) this.waitsForRoom = false;
     if (packet.kind === Kind.offer || packet.kind === Kind.ping) return this.send(Kind.pong);
     if (packet.kind === Kind.abort) {
       const { reason, text } = decodeAbort(packet.body);
       this.inDoubt = false;
       // The sender offers it again.
-      if (reason === "too-many" && !this.route.receiving) this.known = false;
+      this.waitsForRoom = reason === "too-many" && !this.route.receiving;
+      if (this.waitsForRoom) this.known = false;
       else this.#end(this.error(reason, text));
     } else if (!this.ended) this.onPacket?.(packet);
     return undefined;

@@ -6,7 +6,7 @@ import { checkOptions, type OptionNames } from "../../base/option-names.ts";
 import { badOption, defaultDeadline, duration } from "../../base/options.ts";
 import { report } from "../../base/report.ts";
 import type { Body } from "../../base/value.ts";
-import type { Incoming, Layer, Port } from "../port.ts";
+import type { Incoming, Layer, Port, Work } from "../port.ts";
 import { incomingStream } from "./incoming.ts";
 import { Limiter } from "./limiter.ts";
 import { checkObservers, Link, type Route } from "./link.ts";
@@ -41,7 +41,7 @@ const streamOptions: OptionNames<StreamOptions> = {
 export type StreamHandler = (stream: IncomingStream) => unknown;
 
 /** The open streams of a runtime. */
-export class StreamService implements Layer {
+export class StreamService implements Layer, Work {
   readonly #port: Port;
   readonly #handlers: () => StreamHandler[];
   readonly #outgoing = new Map<bigint, Link>();
@@ -49,6 +49,9 @@ export class StreamService implements Layer {
   readonly #turns = new Limiter(maxIncomingPerSender);
   readonly #queued = new Limiter(maxQueuedPackets);
   #ended: HyrouteError | undefined;
+  #runningHandlers = 0;
+  // Senders are told that there is no room, so they repeat their offers until the next run takes them.
+  #draining = false;
 
   constructor(port: Port, handlers: () => StreamHandler[]) {
     this.#port = port;
@@ -94,6 +97,18 @@ export class StreamService implements Layer {
     else done(true);
   }
 
+  get busy(): boolean {
+    return this.#runningHandlers + this.#outgoing.size + this.#incoming.size > 0;
+  }
+
+  calls(): Link[] {
+    return [...this.#outgoing.values()].filter((link) => link.waitsForRoom);
+  }
+
+  admit(stalled: boolean): void {
+    this.#draining = !stalled;
+  }
+
   /** Fails all streams, whose own calls report that. Resolves when their peers know. */
   leave(): Promise<unknown> {
     this.stop(new HyrouteError("closed", "this runtime is closed"));
@@ -132,9 +147,10 @@ export class StreamService implements Layer {
     if (kind !== Kind.offer || this.#incoming.has(key)) return this.#incoming.get(key);
     const handlers = this.#handlers();
     const offer = decodeOffer(body);
-    if (!offer || offer.timeout > maxTimeout || handlers.length === 0 || this.#ended) return undefined;
+    if (!offer || offer.timeout > maxTimeout || handlers.length === 0) return undefined;
+    if (this.#ended && !this.#draining) return undefined;
     const route = { id, local: to, remote: from, offer, receiving: true, peer };
-    if (this.#isFull(peer)) {
+    if ((this.#draining && peer) || this.#ended || this.#isFull(peer)) {
       const refused = new Link(this.#port, route);
       refused.abort("too-many");
       return refused;
@@ -154,12 +170,15 @@ export class StreamService implements Layer {
 
   // A sender can make a handler's read fail at will, which must not end the process as an unhandled rejection.
   async #handle(stream: IncomingStream, handler: StreamHandler): Promise<void> {
+    this.#runningHandlers++;
     try {
       await handler(stream);
     } catch (cause) {
       this.#port.warn({ code: "listener", text: `the handler of a stream from ${stream.from} threw`, cause });
       if (cause !== stream.signal.reason) report(cause);
       stream.decline("its handler failed");
+    } finally {
+      this.#runningHandlers--;
     }
   }
 }
