@@ -32,7 +32,7 @@ test("close keeps all running jobs, returns the others, and can wait for the res
 });
 
 test("close with a wait fails if the node has not done what it asks", async (t) => {
-  const worker = await node.join(t);
+  const worker = await node.join(t, { seed: crypto.getRandomValues(new Uint8Array(32)) });
   const consumer = await worker.topic("forgotten").subscribe(() => {}, { durable: "mine" });
   await worker.close();
   await assert.rejects(consumer.close({ wait: 5000, forget: true }), { code: "closed" });
