@@ -26,6 +26,12 @@ func delayed(n *bubble.Node, delay time.Duration) *testbed.Router {
 // Each client makes one request, at its own moment of the deploy. So some requests are running, some wait for the
 // listener, and some come from clients that no refusal has told of the move.
 func TestDrainLeavesEachRequestToExactlyOneRun(t *testing.T) {
+	t.Run("near clients", func(t *testing.T) { drainAmidRequests(t, 50*time.Millisecond, 4*time.Second) })
+	// These learn of the move only after the old run could have closed.
+	t.Run("distant clients", func(t *testing.T) { drainAmidRequests(t, 400*time.Millisecond, 9*time.Second) })
+}
+
+func drainAmidRequests(t *testing.T, clientDelay, limit time.Duration) {
 	const clients, interval = 200, 25 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
 		n := bubble.Start(t, server.Config{})
@@ -43,7 +49,7 @@ func TestDrainLeavesEachRequestToExactlyOneRun(t *testing.T) {
 		backend := old.Address()
 		var askers []*host.Runtime
 		for range clients {
-			me := n.ConnectThrough(delayed(n, 50*time.Millisecond), host.Options{})
+			me := n.ConnectThrough(delayed(n, clientDelay), host.Options{})
 			_, err := me.Request(t.Context(), backend, "first contact")
 			testbed.Check(t, err)
 			askers = append(askers, me)
@@ -60,12 +66,12 @@ func TestDrainLeavesEachRequestToExactlyOneRun(t *testing.T) {
 				time.Sleep(time.Duration(i) * interval)
 				began := time.Now()
 				answer, err := me.Request(t.Context(), backend, fmt.Sprint(i))
-				if took := time.Since(began); err != nil || answer.Text() != fmt.Sprint(i) || took > 4*time.Second {
+				if took := time.Since(began); err != nil || answer.Text() != fmt.Sprint(i) || took > limit {
 					t.Errorf("request %d: %v after %v", i, err, took)
 				}
 			})
 		}
-		time.Sleep(time.Second)
+		time.Sleep(max(time.Second, 7*clientDelay))
 		testbed.Check(t, old.Drain())
 		requests.Wait()
 		if before, after := handled[0].Load(), handled[1].Load(); before == 0 || after == 0 || before+after != clients {

@@ -29,25 +29,46 @@ async function drainBusy(t, old) {
   return answers;
 }
 
-test("a request that is on its way when the old run gives up its name reaches the next run", async (t) => {
-  const old = await node.join(t, { name: "late" });
+/** Returns a WebSocket class for which sending and closing, or else receiving, each take `delay()` ms. */
+function slowSocket(direction, delay) {
+  let previous = Promise.resolve();
+  const later = (action) => {
+    previous = Promise.all([previous, sleep(delay())]).then(action);
+  };
+  return class extends WebSocket {
+    send(...details) {
+      if (direction === "up") later(() => super.send(...details));
+      else super.send(...details);
+    }
+    close(...details) {
+      later(() => super.close(...details));
+    }
+    emit(name, ...details) {
+      if (direction === "up" || name !== "message") return super.emit(name, ...details);
+      later(() => super.emit(name, ...details));
+      return true;
+    }
+  };
+}
+
+// Each client asks at its own moment, before it learns of the move. No request may reach a run that has closed.
+test("the requests of clients on slow links reach the next run", async (t) => {
+  let delay = 0;
+  const old = await node.join(t, { name: "late", WebSocket: slowSocket("up", () => delay / 5) });
   old.on("message", (message) => message.reply("old"));
   const next = await open(t, node.url, { name: "late", warning() {} });
   next.on("message", (message) => message.reply("next"));
-  let heard = Promise.resolve();
-  class SlowSocket extends WebSocket {
-    emit(name, ...details) {
-      if (name !== "message") return super.emit(name, ...details);
-      void heard.then(() => super.emit(name, ...details));
-      return true;
-    }
-  }
-  const client = await node.join(t, { WebSocket: SlowSocket });
-  await client.request(old.address, 1);
-  heard = sleep(1000); // the client learns of the move only then
+  const join = () => node.join(t, { WebSocket: slowSocket("down", () => delay) });
+  const clients = await Promise.all(Array.from({ length: 8 }, join));
+  await Promise.all(clients.map((client) => client.request(old.address, "first contact")));
+  delay = 1500;
   const drained = old.drain();
-  await sleep(500);
-  assert.equal((await client.request(old.address, 2)).value, "next");
+  const answers = clients.map(async (client, n) => {
+    await sleep(200 * (n + 1));
+    return (await client.request(old.address, n)).value;
+  });
+  await sleep(delay).then(() => (delay = 0));
+  assert.deepEqual(await Promise.all(answers), Array(8).fill("next"));
   await drained;
 });
 
