@@ -48,11 +48,14 @@ func (cl *Client) NewIntake(ctx context.Context, at address.Destination, handler
 	if !private {
 		cl.intakes.Store(in, nil)
 	}
-	detach := context.AfterFunc(ctx, func() { cl.intakes.Delete(in) })
-	in.forget = func() {
+	// The application's context may outlive the runtime, and must not keep it.
+	live, forget := context.WithCancel(ctx)
+	detach := context.AfterFunc(cl.consuming, forget)
+	context.AfterFunc(live, func() {
 		detach()
 		cl.intakes.Delete(in)
-	}
+	})
+	in.forget = forget
 	return in, nil
 }
 
