@@ -26,6 +26,12 @@ func delayed(n *bubble.Node, delay time.Duration) *testbed.Router {
 // Each client makes one request, at its own moment of the deploy. So some requests are running, some wait for the
 // listener, and some come from clients that no refusal has told of the move.
 func TestDrainLeavesEachRequestToExactlyOneRun(t *testing.T) {
+	t.Run("near clients", func(t *testing.T) { drainAmidRequests(t, 50*time.Millisecond, 4*time.Second) })
+	// These learn of the move only after the old run could have closed.
+	t.Run("distant clients", func(t *testing.T) { drainAmidRequests(t, 400*time.Millisecond, 9*time.Second) })
+}
+
+func drainAmidRequests(t *testing.T, clientDelay, limit time.Duration) {
 	const clients, interval = 200, 25 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
 		n := bubble.Start(t, server.Config{})
@@ -43,7 +49,7 @@ func TestDrainLeavesEachRequestToExactlyOneRun(t *testing.T) {
 		backend := old.Address()
 		var askers []*host.Runtime
 		for range clients {
-			me := n.ConnectThrough(delayed(n, 50*time.Millisecond), host.Options{})
+			me := n.ConnectThrough(delayed(n, clientDelay), host.Options{})
 			_, err := me.Request(t.Context(), backend, "first contact")
 			testbed.Check(t, err)
 			askers = append(askers, me)
@@ -60,18 +66,72 @@ func TestDrainLeavesEachRequestToExactlyOneRun(t *testing.T) {
 				time.Sleep(time.Duration(i) * interval)
 				began := time.Now()
 				answer, err := me.Request(t.Context(), backend, fmt.Sprint(i))
-				if took := time.Since(began); err != nil || answer.Text() != fmt.Sprint(i) || took > 4*time.Second {
+				if took := time.Since(began); err != nil || answer.Text() != fmt.Sprint(i) || took > limit {
 					t.Errorf("request %d: %v after %v", i, err, took)
 				}
 			})
 		}
-		time.Sleep(time.Second)
+		time.Sleep(max(time.Second, 7*clientDelay))
 		testbed.Check(t, old.Drain())
 		requests.Wait()
 		if before, after := handled[0].Load(), handled[1].Load(); before == 0 || after == 0 || before+after != clients {
 			t.Errorf("the runs handled %d and %d requests, want %d between them", before, after, clients)
 		}
 	})
+}
+
+// Requests never cease, and each one needs the next backend. So whatever a drain lets in stalls again.
+func TestBackendsThatAskEachOtherDrainTogetherUnderLoad(t *testing.T) {
+	for _, size := range []int{2, 3} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := bubble.Start(t, server.Config{})
+				address := func(i int) string { return fmt.Sprint("hyperty://localhost/backend", i%size) }
+				var handled sync.Map
+				start := func(i int) *host.Runtime {
+					options := host.Options{Name: fmt.Sprint("backend", i), Concurrency: 64, NoDirect: true, Dial: n.Network.Dial}
+					me, err := host.Connect(context.Background(), delayed(n, 5*time.Millisecond).URL, options)
+					testbed.Check(t, err)
+					t.Cleanup(func() { me.Close() })
+					_, err = me.Register(address(i)+"/lookup", func(m *host.Message) { m.Reply("found") })
+					testbed.Check(t, err)
+					me.Listen(func(m *host.Message) {
+						if _, again := handled.LoadOrStore(m.Text(), true); again {
+							t.Errorf("request %s ran twice", m.Text())
+						}
+						time.Sleep(300 * time.Millisecond)
+						if _, err := me.Request(t.Context(), address(i+1)+"/lookup", ""); err != nil {
+							t.Errorf("lookup for %s: %v", m.Text(), err)
+						}
+						m.Reply("done")
+					})
+					return me
+				}
+				var all sync.WaitGroup
+				for i := range size {
+					old := start(i)
+					testbed.Check(t, old.Ready(t.Context()))
+					start(i)
+					all.Go(func() {
+						time.Sleep(2 * time.Second)
+						if err := old.Drain(); err != nil {
+							t.Error(err)
+						}
+					})
+				}
+				for i := range 150 {
+					client := n.Connect(host.Options{})
+					all.Go(func() {
+						time.Sleep(time.Duration(i) * 100 * time.Millisecond)
+						if _, err := client.Request(t.Context(), address(i), fmt.Sprint(i)); err != nil {
+							t.Errorf("request %d: %v", i, err)
+						}
+					})
+				}
+				all.Wait()
+			})
+		})
+	}
 }
 
 func TestDrainFinishesTheWorkThatHasBegun(t *testing.T) {

@@ -1,10 +1,11 @@
-// A deploy with `drain`. host/drain_test.go is the same in Go, and e2e/guides has it under load.
+// The details of `drain`. node/internal/tests/deploytest has each kind of work, and e2e/guides has a deploy under load.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import WebSocket from "ws";
 import { fileStore } from "../../dist/node.js";
 import { collect, open, sharedNode } from "./clients.mjs";
 
@@ -28,11 +29,47 @@ async function drainBusy(t, old) {
   return answers;
 }
 
-test("a running listener answers, and a waiting request goes to the next run", async (t) => {
-  const old = await node.join(t, { name: "busy" });
-  const next = await open(t, node.url, { name: "busy", warning() {} });
+/** Returns a WebSocket class for which sending and closing, or else receiving, each take `delay()` ms. */
+function slowSocket(direction, delay) {
+  let previous = Promise.resolve();
+  const later = (action) => {
+    previous = Promise.all([previous, sleep(delay())]).then(action);
+  };
+  return class extends WebSocket {
+    send(...details) {
+      if (direction === "up") later(() => super.send(...details));
+      else super.send(...details);
+    }
+    close(...details) {
+      later(() => super.close(...details));
+    }
+    emit(name, ...details) {
+      if (direction === "up" || name !== "message") return super.emit(name, ...details);
+      later(() => super.emit(name, ...details));
+      return true;
+    }
+  };
+}
+
+// Each client asks at its own moment, before it learns of the move. No request may reach a run that has closed.
+test("the requests of clients on slow links reach the next run", async (t) => {
+  let delay = 0;
+  const old = await node.join(t, { name: "late", WebSocket: slowSocket("up", () => delay / 5) });
+  old.on("message", (message) => message.reply("old"));
+  const next = await open(t, node.url, { name: "late", warning() {} });
   next.on("message", (message) => message.reply("next"));
-  assert.deepEqual(await Promise.all(await drainBusy(t, old)), ["old", "next"]);
+  const join = () => node.join(t, { WebSocket: slowSocket("down", () => delay) });
+  const clients = await Promise.all(Array.from({ length: 8 }, join));
+  await Promise.all(clients.map((client) => client.request(old.address, "first contact")));
+  delay = 1500;
+  const drained = old.drain();
+  const answers = clients.map(async (client, n) => {
+    await sleep(200 * (n + 1));
+    return (await client.request(old.address, n)).value;
+  });
+  await sleep(delay).then(() => (delay = 0));
+  assert.deepEqual(await Promise.all(answers), Array(8).fill("next"));
+  await drained;
 });
 
 test("a response that follows its listener, and needs a local request, is waited for", async (t) => {
