@@ -14,8 +14,8 @@ import (
 // web/src/layers/queues/destination-service.ts has the same value.
 const maxQuickReply = 1024
 
-// Reply sends an answer. It is no error if the caller's temporary queue is gone. Reply does not wait for the node if the
-// answer is small and needs no permission, because the job's acknowledgement cannot overtake it.
+// Reply sends an answer. It is no error if the caller's temporary queue is gone. Reply does not wait for the node if
+// the answer is small and needs no permission, because the job's acknowledgement cannot overtake it.
 func (cl *Client) Reply(answer *message.DestinationRequest, body []byte) error {
 	ctx := cl.port.Context()
 	answer.ID = rand.Text()
