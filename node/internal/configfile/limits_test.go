@@ -3,8 +3,12 @@ package configfile
 import (
 	"fmt"
 	"runtime"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/hyroute/hyroute/internal/testbed/tier"
 )
 
 func lines(count int, line func(n int) string) string {
@@ -46,6 +50,10 @@ func TestNestingIsAcceptedUpToItsLimit(t *testing.T) {
 }
 
 func TestARefusalTakesMemoryInProportionToTheFile(t *testing.T) {
+	tier.Integration(t) // so that CI runs it without the race detector
+	if info, _ := debug.ReadBuildInfo(); slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		t.Skip("the race detector empties the lexer's pools, which multiplies the allocations")
+	}
 	const n = 5000
 	items := strings.Repeat("x, ", n)
 	files := map[string]string{
