@@ -131,6 +131,7 @@ func (letter *deadLetter) forward() error {
 	m.To = to
 	m.Retain = false
 	m.Mandatory = false
+	m.LastWill = false
 	m.LastValue = ""
 	m.Expires = time.Time{}
 	m.failure = &failure{original: original, queue: q.destination, subscription: q.id}

@@ -64,7 +64,7 @@ func TestDeadLetterKeepsEveryFieldAndItsOrigin(t *testing.T) {
 		Expires: time.UnixMilli(1 << 50), Headers: []Header{{"k", "1"}}, Types: []PropertyType{IntProperty},
 		TraceState: "k=v",
 	}
-	unstored := []string{"failure", "Bulk", "arrival", "Repeated"} // a send sets them, or a delivery stores them
+	unstored := []string{"failure", "Bulk", "arrival", "Repeated", "LastWill"} // a send sets them, or a delivery stores them
 	for field, value := range reflect.ValueOf(*m).Fields() {
 		if value.IsZero() && !slices.Contains(unstored, field.Name) {
 			t.Errorf("Message.%s is not covered: store it, or list it here", field.Name)

@@ -34,6 +34,8 @@ type Message struct {
 	Mandatory bool
 	// Repeated says that the sender may have sent the message before. Its deliveries have Again from the start.
 	Repeated bool
+	// LastWill says that there is no sender to refuse. A full subscription misses the message, and the others get it.
+	LastWill bool
 
 	Durable    bool           // the sender asked for persistence; a durable broker stores messages either way
 	BodyInAMQP bool           // Body is a slice of the AMQP field, and takes no memory of its own

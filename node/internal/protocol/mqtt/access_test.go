@@ -233,3 +233,25 @@ func TestADeviceTakesOverItsOwnPlace(t *testing.T) {
 		})
 	}
 }
+
+func TestAFullSessionKeepsNoWillFromTheOthers(t *testing.T) {
+	withLogins(t, "addressSettings: [{match: gone, maxMessages: 1}]", func(t *testing.T, s *secured) {
+		away, watcher := s.user("away", kept), s.user("watcher")
+		away.subscribe("gone", 1)
+		away.conn.Close()
+		watcher.subscribe("gone", 1)
+		for _, name := range []string{"first", "second"} {
+			device := s.user(name, func(p *packets.Packet) {
+				x := &p.Connect
+				x.WillFlag, x.WillQos, x.WillTopic, x.WillPayload = true, 1, "gone", []byte(name)
+			})
+			device.conn.Close()
+			p := watcher.next(packets.Publish)
+			if string(p.Payload) != name {
+				t.Errorf("got the will of %s, want that of %s", p.Payload, name)
+			}
+			watcher.acknowledge(p)
+			synctest.Wait()
+		}
+	})
+}

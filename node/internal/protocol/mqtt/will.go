@@ -118,6 +118,7 @@ func (w *will) publish() {
 		m, err = newMessage(w.packet, w.name.origin(), resolver, user)
 	}
 	if err == nil {
+		m.LastWill = true
 		err = p.send(w.packet.TopicName, m, user)
 	}
 	if err != nil {
