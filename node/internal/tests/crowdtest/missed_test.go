@@ -166,7 +166,7 @@ func tokens(user string, life time.Duration, rights ...any) func(context.Context
 
 // permit lets all users consume a pattern.
 func (a *audience) permit(pattern string) {
-	yaml := fmt.Sprintf(`{addressSettings: [{match: news.few, maxMessages: %d}],
+	yaml := fmt.Sprintf(`{addressSettings: [{match: news.few, maxMessages: %d, whenFull: drop}],
   auth: {jwt: {secret: %q}, grants: [{rights: [{pattern: %q, consume: true, createAddress: true}]}]}}`,
 		topicLimit, signingKey, pattern)
 	testbed.Check(a.t, os.WriteFile(a.config.ConfigFile, []byte(yaml), 0o600))
