@@ -16,7 +16,7 @@ export function configOf(version) {
   return {
     auth: { jwt: { secret: jwtSecret } },
     addressSettings: [
-      { match: "small", maxMessages: 2 },
+      { match: "small", maxMessages: 2, ...(version.isAtLeast("0.9.0") && { whenFull: "drop" }) },
       { match: "fragile", maxDeliveryAttempts: 1, deadLetter: "queue:///failed" },
       ...(version.isAtLeast("0.5.0") ? [{ match: "$SYS.events.room.#", maxMessages: 2 }] : []),
     ],
