@@ -219,6 +219,9 @@ func (w *twin) seeFigures() {
 		}
 		q.mu.Lock()
 		counted, limits := *q.capacity.recent(), *q.capacity.limits()
+		if replay := q.capacity.replay; replay != nil {
+			limits.size += replay.size
+		}
 		q.mu.Unlock()
 		gained := int(counted.in) - int(counted.out)
 		if held != in.Held || in.Bytes != limits.size || in.MemoryBytes > in.Bytes || in.Delayed > in.Waiting ||
