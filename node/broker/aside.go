@@ -218,7 +218,7 @@ func (bl *backlog) restore(d *Delivery) {
 // loader has fetched that message.
 func (dp *dispatcher) resumeGroup(before *Delivery) bool {
 	var first *heldGroup
-	for _, entry := range dp.q.backlog.groups.consumers() {
+	for _, entry := range dp.q.backlog.groupsAside().consumers() {
 		g := entry.item.firstDeliverable(entry.item.loaded)
 		if g != nil && (before == nil || deliveryOrder(g.aside.first(), before) < 0) {
 			first = g

@@ -35,6 +35,9 @@ func (bl *backlog) failedCount() int                   { return bl.backoff.count
 func (bl *backlog) asideCount() int                    { return bl.aside }
 func (bl *backlog) withLastValue(m *Message) *Delivery { return bl.latest[bl.q.options.lastValueOf(m)] }
 
+// groupsAside returns the groups that have messages set aside, or nil.
+func (bl *backlog) groupsAside() *asideGroups { return bl.groups }
+
 // listOf returns the aside list of g, or the waiting list if g is nil. Only these lists can contain placeholders.
 func (bl *backlog) listOf(g *heldGroup) *priorityList {
 	if g == nil {

@@ -28,6 +28,9 @@ func (cs *consumerSet) selective() []*scan  { return cs.scans }
 func (cs *consumerSet) count() int          { return len(cs.members) }
 func (cs *consumerSet) withCredit() int     { return len(cs.credited) }
 
+// ranking returns the consumers with credit. The first has the next turn.
+func (cs *consumerSet) ranking() ranking[*consumer] { return cs.credited }
+
 func (cs *consumerSet) all() iter.Seq[*consumer] { return maps.Keys(cs.members) }
 
 func (cs *consumerSet) add(r Receiver, o ConsumerOptions) (*consumer, error) {

@@ -118,10 +118,10 @@ func (dp *dispatcher) choose(d *Delivery) *consumer {
 	if c := dp.groupConsumer(d); c != nil {
 		return c
 	}
-	consumers := &dp.q.consumers
+	credited := dp.q.consumers.ranking()
 	var best *ranked[*consumer]
-	for i := range consumers.credited {
-		entry := &consumers.credited[i]
+	for i := range credited {
+		entry := &credited[i]
 		c := entry.item
 		if c.scan != nil && c.scan.match != d || c.standsBy() || c.options.revoked() {
 			continue
@@ -139,7 +139,7 @@ func (dp *dispatcher) choose(d *Delivery) *consumer {
 	c := best.item
 	dp.turn++
 	c.turn = dp.turn
-	consumers.rank(c)
+	dp.q.consumers.rank(c)
 	dp.assignGroup(d, c)
 	return c
 }

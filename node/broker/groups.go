@@ -144,7 +144,7 @@ func (g *heldGroup) review() {
 
 // reviewResuming follows a change of the consumer's credit or groups.
 func (c *consumer) reviewResuming() {
-	switch all := c.queue.backlog.groups; {
+	switch all := c.queue.backlog.groupsAside(); {
 	case c.credit > 0 && len(c.loaded)+len(c.pagedOut) > 0:
 		all.credited.set(c, &c.resumeSlot, rank{minor: c.serial})
 	case c.resumeSlot != 0:

@@ -95,7 +95,7 @@ func (l *loader) wanted(next *Delivery) *Delivery {
 			all = append(all, s.page)
 		}
 	}
-	for _, entry := range q.backlog.groups.consumers() {
+	for _, entry := range q.backlog.groupsAside().consumers() {
 		if placeholder := entry.item.wantedPage(); placeholder != nil {
 			all = append(all, placeholder)
 		}
@@ -190,7 +190,7 @@ func (l *loader) begin(placeholder *Delivery, lent bool) *load {
 		size = maxAhead / 4
 	}
 	if placeholder.group != nil { // otherwise the groups would page out each other's messages
-		size /= l.q.backlog.groups.count()
+		size /= l.q.backlog.groupsAside().count()
 	}
 	for desc := range placeholder.page.descriptors() {
 		ld.ids = append(ld.ids, desc.content.ID)

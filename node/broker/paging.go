@@ -221,7 +221,7 @@ func (pg *pager) trim() {
 		return
 	}
 	keep := window
-	groups := slices.Clone(pg.q.backlog.groups.ranked())
+	groups := slices.Clone(pg.q.backlog.groupsAside().ranked())
 	for _, entry := range groups {
 		g := entry.item
 		pg.trimList(&g.aside, window/(2*len(groups)))
