@@ -43,7 +43,8 @@ func newRun(n *node, seed int, skip map[int]bool) *run {
 	for i := range 2 {
 		r.queues = append(r.queues, r.newPool(fmt.Sprint(r.prefix, ".q", i)))
 		template := r.newPool("")
-		template.topic, template.refuses = fmt.Sprint(r.prefix, ".t", i), r.chance(40)
+		// A subscription that drops also does so at the memory budget, which the model cannot predict.
+		template.topic, template.refuses = fmt.Sprint(r.prefix, ".t", i), r.chance(40) || !n.roomy
 		r.topics = append(r.topics, template.topic)
 		for k := range 1 + r.IntN(2) {
 			p := *template
@@ -64,7 +65,7 @@ func (r *run) settings() (yaml string) {
 	for _, p := range r.pools() {
 		entry := fmt.Sprintf("match: %s, maxMessages: %d, maxDeliveryAttempts: %d, deadLetter: 'queue:///%s'",
 			cmp.Or(p.topic, p.name), p.limit, p.attempts, r.dead)
-		if !p.refuses {
+		if p.topic != "" && !p.refuses && p.limit > 0 {
 			entry += ", whenFull: drop"
 		}
 		if !strings.Contains(yaml, entry) {
