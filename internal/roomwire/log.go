@@ -33,8 +33,12 @@ const (
 
 	// LogAppendNext is a LogAppend that is refused unless the log has had the writer's previous entry.
 	LogAppendNext = "append-next"
-	LogStop       = "stop" // ends the pushes to a reader; it has no answer
+	LogStop       = "stop"    // ends the pushes to a reader; it has no answer
+	LogRelease    = "release" // ends a LogRequest.Hold; it has no answer
 )
+
+// shortAppend begins an append that goes one way. No line of JSON begins with it.
+const shortAppend = 1
 
 // LogVersion is in each read and each LogAnswer. Only release 0.9.0 looks at it. protocol(1)
 const LogVersion = 4
@@ -64,8 +68,10 @@ type LogRequest struct {
 	Room  string `json:"room"`
 	Check string `json:"check,omitempty"` // Secret.Check of the room's secret
 	ID    uint64 `json:"id,omitempty"`    // delete, find: only this log, and not one that was begun since
+	// Hold is the random ID of a member that wants only a temporary log. Its reads keep that log alive.
+	Hold uint64 `json:"hold,omitempty"`
 
-	Writer uint64 `json:"writer,omitempty"` // append, find, erase
+	Writer uint64 `json:"writer,omitempty"` // append, find, erase; in a follower's read, for its short appends
 	First  uint64 `json:"first,omitempty"`  // the writer's number for the first entry
 	Whole  bool   `json:"whole,omitempty"`  // the log must never be trimmed
 	User   string `json:"user,omitempty"`   // erase: all entries of this user, in place of Writer and First
@@ -127,6 +133,7 @@ type LogAnswer struct {
 	// Unchecked is the ID of the log's snapshot if that snapshot was stored without LogRequest.Checked.
 	Unchecked     uint64 `json:"unchecked,omitempty"`
 	MaxEntryBytes int    `json:"maxEntryBytes,omitempty"` // the limit on an entry, without its form and encryption
+	Temporary     bool   `json:"temporary,omitempty"`     // the log ends with its last LogRequest.Hold
 
 	LogPosition             // read: before the batches, or after the snapshot; append: the log's end
 	End         uint64      `json:"end,omitempty"`      // the index of the log's last entry
@@ -141,7 +148,9 @@ type LogAnswer struct {
 	Reader uint64 `json:"reader,omitempty"` // of a push: as in the request
 	Push   uint64 `json:"push,omitempty"`   // the number of this push
 	Next   uint64 `json:"next,omitempty"`   // the number of the push that continues this answer; 0 if none will
-	Empty  bool   `json:"empty,omitempty"`  // only Reader, Push and Next are set
+	Empty  bool   `json:"empty,omitempty"`  // only Reader, Push, Next and Refused are set
+	// Refused tells a writer to repeat its unconfirmed short appends as requests.
+	Refused bool `json:"refused,omitempty"`
 
 	Repeated bool `json:"-"`                  // append: the log has had the first entry before
 	Offset   int  `json:"offset,omitempty"`   // snapshot: the offset to send next, or the size when done
@@ -165,6 +174,16 @@ func ReadLogMessage(data []byte, header any) (payload []byte, err error) {
 		return nil, errors.New("a message about a log must begin with a line of JSON")
 	}
 	return data[end+1:], json.Unmarshal(data[:end], header)
+}
+
+// ReadShortAppend decodes a message that has only the writer's number for its first entry, and the body of a batch.
+func ReadShortAppend(data []byte) (first uint64, body []byte, ok bool) {
+	r := reader{rest: data}
+	if r.number() != shortAppend {
+		return 0, nil, false
+	}
+	first = r.number()
+	return first, r.rest, r.err == nil
 }
 
 // A LogBatch holds consecutive entries of one writer.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -24,6 +25,8 @@ type RoomLog struct {
 	AppendOnly bool `yaml:"appendOnly"`
 	// MaxEntryBytes limits the size of one entry's value. Default: only the 8 MiB of the protocol.
 	MaxEntryBytes int `yaml:"maxEntryBytes" unit:"bytes"`
+	// DeleteDocuments applies MaxAge to Yjs documents too, which cannot be trimmed, and so expire as a whole.
+	DeleteDocuments bool `yaml:"deleteDocuments"`
 }
 
 func (c *Config) roomLogs(syntax address.Syntax) (all []RoomLog, err error) {
@@ -39,6 +42,11 @@ func (c *Config) roomLogs(syntax address.Syntax) (all []RoomLog, err error) {
 			err = configError("CONFIG_LIMIT_INVALID", l.Match, "maxAge must be positive; leave it out for no limit")
 		case l.MaxEntryBytes < 0 || l.MaxEntryBytes == 0 && c.Line(path+".maxEntryBytes") > 0:
 			err = configError("CONFIG_LIMIT_INVALID", l.Match, "maxEntryBytes must be positive; leave it out for 8MiB")
+		case l.DeleteDocuments && l.MaxAge == 0:
+			err = configError("CONFIG_LIMIT_INVALID", l.Match, "deleteDocuments needs a maxAge")
+		case l.MaxAge > 0 && !l.DeleteDocuments && roomwire.IsDocument(l.Match):
+			err = configError("CONFIG_LIMIT_INVALID", l.Match,
+				"maxAge can only delete a Yjs document whole; add deleteDocuments: true, or remove maxAge")
 		default:
 			l.Match, err = readPattern(l.Match, syntax)
 		}
@@ -66,9 +74,13 @@ func (c *Config) Warnings() (all []string) {
 func (r *Resolver) RoomLog(room string) RoomLog {
 	rules := r.rules.Load()
 	for _, l := range rules.roomLogs {
-		if rules.syntax.Match(l.Match, room) {
-			return l
+		if !rules.syntax.Match(l.Match, room) {
+			continue
 		}
+		if roomwire.IsDocument(room) && !l.DeleteDocuments {
+			l.MaxAge = 0
+		}
+		return l
 	}
 	return RoomLog{MaxBytes: defaultRoomLogBytes}
 }

@@ -11,7 +11,8 @@ import (
 // second constant.
 const (
 	batchTimePerMember = 250 * time.Microsecond
-	maxBatchTime       = announceTimeout / 2 // the other half is for the acknowledgements
+	providerBatchTime  = 2 * time.Millisecond // for each member; longer, because no provider waits for the batch
+	maxBatchTime       = announceTimeout / 2  // the other half is for the acknowledgements
 )
 
 // announceChange queues a join or leave for all members but one, and releases the entry. Any other record that is due
@@ -22,15 +23,23 @@ func (r *room) announceChange(e *entry, except *member) {
 		r.announce(e, except)
 		return
 	}
+	r.announceInBatch(e, except, batchTimePerMember)
+}
+
+func (r *room) announceInBatch(e *entry, except *member, timePerMember time.Duration) {
 	for _, m := range r.members {
 		if m != except {
 			m.feed.hold(e)
 		}
 	}
 	e.release()
+	r.planBatch(timePerMember)
+}
+
+func (r *room) planBatch(timePerMember time.Duration) {
 	if !r.batching {
 		r.batching = true
-		pause := min(time.Duration(len(r.members))*batchTimePerMember, maxBatchTime)
+		pause := min(time.Duration(len(r.members))*timePerMember, maxBatchTime)
 		r.service.after(pause-time.Since(r.lastBatch), r.sendChanges)
 	}
 }

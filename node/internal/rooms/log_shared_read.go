@@ -6,6 +6,7 @@ import (
 	"github.com/hyroute/hyroute/internal/roomwire"
 	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/node/internal/feed"
+	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
 )
 
 // maxSharedPage is the size beyond which a follower is catching up, and gets its pages in the session.
@@ -71,13 +72,14 @@ func (r *sharedRead) take() []*logStream {
 
 func (r *sharedRead) serve(streams []*logStream) {
 	p := r.pusher
+	store := p.service.temporary.storeOf(r.room)
 	byKey := map[pageKey]*sharedPage{}
 	pages := make([]*sharedPage, len(streams)) // nil for a follower that has lost its permission
 	for i, x := range streams {
 		key := pageKey{x.request.LogPosition, x.request.Check}
 		pages[i] = byKey[key]
 		if pages[i] == nil {
-			pages[i] = r.read(key)
+			pages[i] = r.read(store, key)
 			byKey[key] = pages[i]
 		}
 		permitted := x.checkPermission()
@@ -85,7 +87,7 @@ func (r *sharedRead) serve(streams []*logStream) {
 			pages[i] = nil
 		}
 	}
-	err := p.service.sync()
+	err := awaitSync(store)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i, x := range streams {
@@ -103,11 +105,10 @@ func (r *sharedRead) serve(streams []*logStream) {
 }
 
 // read returns the page after a position. It has an item only if it simply continues from there.
-func (r *sharedRead) read(key pageKey) *sharedPage {
-	s := r.pusher.service
-	page := &sharedPage{budget: s.budget, holders: 1}
+func (r *sharedRead) read(store *roomlog.Store, key pageKey) *sharedPage {
+	page := &sharedPage{budget: r.pusher.service.budget, holders: 1}
 	q := roomwire.LogRequest{Do: roomwire.LogRead, Room: r.room, Check: key.check, LogPosition: key.LogPosition}
-	answer, payload, err := s.store.Read(&q, page.reserve)
+	answer, payload, err := store.Read(&q, page.reserve)
 	continues := answer.Index == key.Index && answer.Snapshot == 0
 	if err != nil || !continues {
 		return page

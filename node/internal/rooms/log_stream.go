@@ -21,6 +21,7 @@ type logStream struct {
 	from    string
 	first   uint64   // the number of the first page
 	feed    *logFeed // nil unless the reader follows the log, and can take a feed
+	appends *logCall // what the reader's short appends stand for; nil unless it has named a writer
 
 	// These fields belong to sendPage or a sharedRead, whichever has made the stream busy.
 	call      *logCall            // nil once the first page has answered it

@@ -210,7 +210,7 @@ func (f *memberFeed) addEntries(p *feed.Packet, entries []*entry) {
 	p.Content = entries
 	for _, e := range entries {
 		p.Records = append(p.Records, e.record)
-		p.Confirm = p.Confirm || e.freed != nil // the entry announces a join
+		p.Confirm = p.Confirm || e.freed != nil && e.awaited() // the entry announces a join
 		p.Lazy = p.Lazy && !e.awaited()
 		if e == f.ready {
 			f.ready = nil

@@ -7,7 +7,7 @@ import (
 
 // The messages of Yjs providers that cannot change a document (docs/internals/yjs-protocol.md).
 const (
-	yjsPull      = 0
+	yjsPull      = 0 // protocol(1)
 	yjsAwareness = 4
 )
 

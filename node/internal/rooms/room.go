@@ -28,6 +28,7 @@ type room struct {
 	highest   uint64    // the highest member number, mark or term so far
 	entries   uint64    // the number of entries created so far
 	unreached int       // bytes of broadcasts that no member has acknowledged
+	awareness int       // bytes of the members' awareness values
 	batching  bool      // changes of the member list are waiting for a timer
 	lastBatch time.Time // when such changes were last sent
 	recovery  recovery
@@ -81,23 +82,35 @@ func (r *room) add(m *member, q *roomwire.Request) {
 	r.members = slices.Insert(r.members, index, m)
 	if resumed {
 		r.recovery.replay(m)
+	} else if m.provider {
+		r.queueAwareness(m)
 	}
 	r.list.review(r)
 	r.list.tell(m)
-
-	// A broadcast goes only to the members that its sender knows, so the new member is told Ready once the others have
-	// acknowledged its announcement, or after announceTimeout. Ready's own way to the member counts towards that.
-	announcement := r.newEntry(m.introduction(), len(r.members))
-	announcement.freed = sync.OnceFunc(func() { r.tellReady(m) })
-	oneWay := progressOf(r.service.options.Feeds, m.runtime).RoundTrip / 2
-	r.service.after(max(announceTimeout-oneWay, minAnnounceWait), announcement.freed)
-	r.announceChange(announcement, m)
+	r.announceJoin(m)
 	r.hosting.review(r)
 
 	complete := r.partition.arrived(r.name, m.id)
 	if complete && r.recovery.active() {
 		r.recovery.finish()
 	}
+}
+
+// announceJoin tells the others of a new member. A broadcast goes only to the members that its sender knows, so the new
+// one is told Ready once the others have acknowledged that, or after announceTimeout. Ready's own way to the member
+// counts towards that time. A provider misses nothing meanwhile, and does not wait.
+func (r *room) announceJoin(m *member) {
+	announcement := r.newEntry(m.introduction(), len(r.members))
+	if m.provider {
+		announcement.lazy = true
+		r.announceInBatch(announcement, m, providerBatchTime)
+		r.tellReady(m)
+		return
+	}
+	announcement.freed = sync.OnceFunc(func() { r.tellReady(m) })
+	oneWay := progressOf(r.service.options.Feeds, m.runtime).RoundTrip / 2
+	r.service.after(max(announceTimeout-oneWay, minAnnounceWait), announcement.freed)
+	r.announceChange(announcement, m)
 }
 
 // tellReady ends a member's wait for its join.
@@ -195,9 +208,17 @@ func (r *room) publish(sender *member, b *roomwire.Batch) error {
 	if b.Key != "" {
 		r.supersede(e)
 	}
+	deliver := (*memberFeed).push
+	if r.isAwareness(b) {
+		if sender.awareness == nil { // the first value follows a join, and shares its batch
+			deliver = (*memberFeed).hold
+			r.planBatch(providerBatchTime)
+		}
+		sender.keepAwareness(e)
+	}
 	for _, m := range recipients {
-		if m != sender && b.IsFor(m.number) {
-			m.feed.push(e)
+		if m != sender && m.isFor(b) {
+			deliver(&m.feed, e)
 		}
 	}
 	r.recovery.keep(e)

@@ -85,10 +85,11 @@ func (s *storage) begin(size, held int, more charges, frees bool) (journal.Ticke
 			return ticket, err
 		}
 	}
+	r := journal.Request{Kind: budget.Messages, Held: held + budget.Idle, Reserve: frees}
 	if s.journal != nil {
-		held = 0
+		r.Held = budget.Idle
+		r.Disk = size + blockOverhead
 	}
-	r := journal.Request{Kind: budget.Messages, Held: held + budget.Idle, Disk: size + blockOverhead, Reserve: frees}
 	r.Memory = blockCost + size // the journal holds it until it is written
 	s.journal.Begin()
 	ticket, err := s.admission.Admit(r)
@@ -138,6 +139,9 @@ func (s *storage) charge(c charges, sign int) {
 
 // set writes an entry that describes admitted blocks, if there is a journal.
 func (s *storage) set(e *journal.Entry, kind journal.Kind, fields journal.Encoder) *journal.Entry {
+	if s.journal == nil { // the admission of a temporary store has one
+		return nil
+	}
 	return s.admission.Accepted().Set(e, kind, fields)
 }
 
