@@ -147,7 +147,7 @@ describe("large documents", { concurrency: true, timeout: 200_000 }, () => {
       await provider.whenSaved;
       await provider.destroy();
     }
-    for (const options of [{ store: true, cache: {} }, { cache: new Map() }])
+    for (const options of [{ cache: {} }, { store: false, cache: new Map() }])
       assert.throws(() => new HyrouteProvider(backend, "faulty", new Y.Doc(), options), { code: "bad-option" });
   });
 
@@ -181,12 +181,15 @@ describe("large documents", { concurrency: true, timeout: 200_000 }, () => {
   });
 
   test("without store too, offline edits leave merged and a late cache stays", async (t) => {
-    const [router, colleague] = [await site.route({}), new HyrouteProvider(backend, "merged", new Y.Doc())];
+    const [router, colleague] = [
+      await site.route({}),
+      new HyrouteProvider(backend, "merged", new Y.Doc(), { store: false }),
+    ];
     const runtime = await site.connect("owner", { router });
     t.after(() => colleague.destroy());
     colleague.doc.getText().insert(0, letters(size));
-    await colleague.whenSynced;
-    const provider = new HyrouteProvider(runtime, "merged", new Y.Doc());
+    await until(colleague, "unsyncedChanges", () => !colleague.hasUnsyncedChanges);
+    const provider = new HyrouteProvider(runtime, "merged", new Y.Doc(), { store: false });
     t.after(() => provider.destroy());
     await until(provider, "status", () => provider.status === "connected");
     Y.applyUpdate(provider.doc, Y.encodeStateAsUpdate(colleague.doc), "cache");
@@ -211,7 +214,7 @@ describe("large documents", { concurrency: true, timeout: 200_000 }, () => {
 describe("turns to compact", { concurrency: true, timeout: 60_000 }, () => {
   /** Opens a document on a mobile link and then on a fast one, and returns both with the snapshots of each. */
   async function twoEditors(t, name) {
-    await store(name, [letters(20_000)]);
+    await store(name, [letters(60_000)]);
     const editors = [new Visitor(site, name, { link: mobile }), new Visitor(site, name)];
     for (const editor of editors) {
       editor.snapshots = 0;
@@ -221,16 +224,15 @@ describe("turns to compact", { concurrency: true, timeout: 60_000 }, () => {
       await (await editor.open()).whenSynced;
       t.after(() => editor.close());
     }
-    // The statuses have arrived before these.
     for (const editor of editors) editor.doc.getText().insert(0, "x");
-    for (const { doc } of editors) await until(doc, "update", () => doc.getText().length === 20_002);
+    for (const { doc } of editors) await until(doc, "update", () => doc.getText().length === 60_002);
     return editors;
   }
 
   test("the member with the faster link compacts, from its own copy", async (t) => {
     const [phone, desk] = await twoEditors(t, "faster");
     desk.reset();
-    phone.doc.getText().delete(0, 12_000);
+    phone.doc.getText().delete(0, 40_000);
     assert.equal(await Promise.race([desk.compacted, phone.compacted]), true);
     assert.equal(phone.snapshots, 0);
     assert.ok(desk.down < 8000, `${desk.down} bytes`);
@@ -241,7 +243,7 @@ describe("turns to compact", { concurrency: true, timeout: 60_000 }, () => {
     const [phone, desk] = await twoEditors(t, "silent");
     desk.router.up = false;
     desk.router.forget();
-    phone.doc.getText().delete(0, 12_000);
+    phone.doc.getText().delete(0, 40_000);
     assert.equal(await phone.compacted, true);
     desk.router.up = true;
     desk.router.cut();

@@ -14,7 +14,7 @@ const [owner, colleague, viewer] = await Promise.all(["owner", "owner", "viewer"
 after(() => site.close());
 
 function provide(t, runtime, name, { doc = new Y.Doc(), ...options } = {}) {
-  const provider = new HyrouteProvider(runtime, name, doc, { store: true, ...options });
+  const provider = new HyrouteProvider(runtime, name, doc, options);
   const errors = [];
   provider.on("error", (error) => errors.push(error.reason ?? error.code));
   t.after(() => doc.destroy());
@@ -76,16 +76,15 @@ describe("stored documents", { concurrency: true }, () => {
 
   test("what a member cannot save does not block the others, or give them errors", async (t) => {
     const [a, b] = [await open(t, owner, "small.blocked"), await open(t, colleague, "small.blocked")];
-    const arrived = new Promise((resolve) => b.values.observe(resolve));
     a.values.set("picture", bytes(2 * limits.log));
-    await Promise.all([assert.rejects(a.whenSaved, { reason: "log-full" }), arrived]);
+    await assert.rejects(a.whenSaved, { reason: "log-full" });
     await save(b, "text");
     assert.deepEqual([b.saved, b.errors, await storedText("small.blocked")], [true, [], "text"]);
   });
 
-  test("storing the edits of others, and content that is deleted, take nothing of a user's quota", async (t) => {
+  test("the edits of others, and content that is deleted, take nothing of a user's quota", async (t) => {
     const me = await site.connect("guest");
-    const [guest, plain] = [await open(t, me, "quota"), await open(t, owner, "quota", { store: false })];
+    const [guest, plain] = [await open(t, me, "quota"), await open(t, owner, "quota")];
     const arrived = new Promise((resolve) => guest.values.observe(resolve));
     plain.values.set("theirs", bytes(30_000));
     await arrived.then(() => guest.whenSaved);
@@ -107,28 +106,51 @@ describe("stored documents", { concurrency: true }, () => {
     assert.equal((await storedValue("quota", "theirs")).length, 30_000);
   });
 
-  test("a member stores a large edit that its author had promised to store, and could not", async (t) => {
-    const author = await open(t, await site.connect("promiser"), "promised");
-    const other = await open(t, owner, "promised");
-    await until(author.awareness, "change", () => author.awareness.getStates().size === 2);
-    author.values.set("picture", bytes(2 * limits.quota));
-    assert.equal((await next(author, "error")).reason, "storage-limit");
-    await until(author, "saved", () => author.saved);
-    assert.deepEqual([(await storedValue("promised", "picture")).length, other.errors], [2 * limits.quota, []]);
+  test("a refused edit is reported without a wait for it, and reaches nobody", async (t) => {
+    const author = await open(t, await site.connect("refused"), "refused");
+    const other = await open(t, owner, "refused");
+    await save(author, "first");
+    // Each of these takes the short form.
+    const refusal = next(author, "error");
+    for (let key = 0; author.errors.length === 0; key++) {
+      author.values.set(`${key}`, bytes(1500));
+      await Promise.race([refusal, until(author, "saved", () => author.saved)]);
+    }
+    await save(other, "second");
+    assert.deepEqual([author.errors, author.saved, other.errors], [["storage-limit"], false, []]);
+    assert.equal(other.values.size, author.values.size - 1);
+    author.values.clear();
+    await until(other.doc, "update", () => other.values.size === 0);
   });
 
-  test("a lone member uploads an edit once, and one that joins at that moment gets it", async (t) => {
+  test("a key costs its author's uplink little, also after a restart of the node", async (t) => {
+    const own = await Site.open();
+    t.after(() => own.close());
+    const router = await own.route({});
+    const a = await open(t, await own.connect("owner", { router }), "keys");
+    const keys = 100;
+    for (const round of [1, 2]) {
+      for (const _ of [1, 2, 3]) await save(a, "-");
+      const before = router.uplink.bytes;
+      for (let key = 0; key < keys; key++) await save(a, "x");
+      const cost = (router.uplink.bytes - before) / keys;
+      assert.ok(cost < 70, `round ${round}: ${cost} bytes for a key`);
+      a.text.insert(0, "!");
+      await own.kill();
+      await own.start();
+    }
+    await a.whenSaved;
+    const stored = await loadStored(await own.connect("viewer"), "keys");
+    assert.deepEqual([stored.getText().length, a.errors], [2 * (keys + 4), []]);
+  });
+
+  test("a member uploads an edit once", async (t) => {
     const router = await site.route({});
-    const a = await open(t, await site.connect("owner", { router }), "lone");
+    const a = await open(t, await site.connect("owner", { router }), "once");
+    const b = await open(t, colleague, "once");
     await save(a, "x".repeat(200_000));
+    await until(b.doc, "update", () => b.text.length === 200_000);
     assert.ok(router.uplink.bytes < 260_000, `it has uploaded ${router.uplink.bytes} bytes`);
-    // The node lists the newcomer before this member hears of it.
-    router.downlink.delay = 500;
-    const joining = provide(t, colleague, "lone", { store: false });
-    const typing = setInterval(() => a.room.others.length === 0 && a.text.insert(0, "."), 20);
-    await joining.whenSynced.finally(() => clearInterval(typing));
-    assert.ok(a.text.length > 200_000);
-    assert.equal(joining.text.length, a.text.length);
   });
 
   test("nothing counts as saved on a damaged snapshot", async (t) => {

@@ -1,10 +1,11 @@
-// The Yjs provider with `store`, against real nodes.
+// How the Yjs provider keeps a document, against real nodes.
 import assert from "node:assert/strict";
 import { createHmac, randomBytes, randomUUID } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, before, test } from "node:test";
+import { after, before, describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { HyrouteProvider } from "hyroute/yjs";
 import * as Y from "yjs";
 import { until } from "../../../internal/testbed/until.mjs";
@@ -35,7 +36,7 @@ function login(t, right = { send: true, consume: true, manage: true }, { url } =
 }
 
 async function provide(t, name, { right, at, doc = new Y.Doc(), ...options } = {}) {
-  const provider = new HyrouteProvider(await login(t, right, at), name, doc, { store: true, ...options });
+  const provider = new HyrouteProvider(await login(t, right, at), name, doc, options);
   const errors = [];
   provider.on("error", (error) => errors.push(error));
   t.after(() => doc.destroy());
@@ -66,7 +67,6 @@ async function withLog(t, name, use) {
   }
 }
 
-/** The text that is in the log, without asking any member. */
 const storedText = (t, name) =>
   withLog(t, name, async (log) => {
     const doc = new Y.Doc();
@@ -114,13 +114,13 @@ test("edits made offline are merged and saved, and a copy of what is stored adds
 test("closing the runtime saves the last edit", async (t) => {
   const [me, doc] = [await login(t), new Y.Doc()];
   t.after(() => doc.destroy());
-  await new HyrouteProvider(me, "closing", doc, { store: true }).whenSynced;
+  await new HyrouteProvider(me, "closing", doc).whenSynced;
   doc.getText().insert(0, "last");
   await me.close();
   assert.equal(await storedText(t, "closing"), "last");
 });
 
-test("a member without the option gets the stored document, and its edits are stored for it", async (t) => {
+test("with `store: false`, a member shares a document that is stored already", async (t) => {
   await store(t, "mixed", "stored");
   const plain = await editor(t, "mixed", { store: false });
   await assert.rejects(plain.whenSaved, { code: "bad-option" });
@@ -131,40 +131,113 @@ test("a member without the option gets the stored document, and its edits are st
   a.text.insert(12, "!");
   await until(a, "saved", () => a.saved);
   assert.equal(await storedText(t, "mixed"), "stored plain!");
-
-  const follower = await (await (await login(t)).join("mixed.yjs")).openLog({ live: false });
-  plain.text.insert(0, "unasked ");
-  const copy = new Y.Doc();
-  for await (const { value } of follower.read()) {
-    if (value) Y.applyUpdate(copy, value);
-    if (copy.getText().toString() === "unasked stored plain!") break;
-  }
 });
 
-/** Returns a function that stores an edit of `doc` with no broadcast, join or leave, like an author that has left. */
-async function lateAuthor(t, name, doc) {
-  const log = await (await (await login(t)).join(`${name}.yjs`)).openLog({ live: false });
-  return (edit) => {
-    const updates = [];
-    doc.once("update", (update) => updates.push(update));
-    edit(doc.getText());
-    return log.append(updates[0]);
-  };
+test("with `store: false`, a document stays off the disk, and ends with its last member", async (t) => {
+  const options = { store: false };
+  const [a, b] = [await editor(t, "temporary", options), await editor(t, "temporary", options)];
+  a.text.insert(0, "for now");
+  await reads(b, "for now");
+  assert.deepEqual([a.saved, await withLog(t, "temporary", (log) => log.info.durable)], [false, false]);
+  await a.destroy();
+  const c = await editor(t, "temporary", options);
+  assert.equal(c.text.toString(), "for now");
+  await Promise.all([b.destroy(), c.disconnect()]);
+  const d = await editor(t, "temporary", options);
+  assert.equal(d.text.toString(), "");
+  c.connect();
+  await reads(d, "for now");
+  assert.deepEqual([a.errors, b.errors, c.errors, d.errors], [[], [], [], []]);
+});
+
+test("a writer with `store` has a temporary document stored, and a reader does not", async (t) => {
+  const plain = await editor(t, "promoted", { store: false });
+  plain.text.insert(0, "draft");
+  const reader = await editor(t, "promoted", { right: { observe: true } });
+  await reads(reader, "draft");
+  assert.equal(await withLog(t, "promoted", (log) => log.info.durable), false);
+  const a = await editor(t, "promoted");
+  await new Promise((resolve) => a.on("saved", (saved) => saved && resolve()));
+  plain.text.insert(5, " two");
+  await Promise.all([reads(a, "draft two"), reads(reader, "draft two")]);
+  await Promise.all([a.destroy(), plain.destroy(), reader.destroy()]);
+  assert.equal(await storedText(t, "promoted"), "draft two");
+});
+
+const sentence = "Our lowest price is 4,200.";
+const hasSentence = (items) => items.some(({ value }) => value && Buffer.from(value).includes(sentence));
+
+async function itemsOf(log) {
+  const items = [];
+  for await (const item of log.read({ follow: false })) items.push(item);
+  return items;
 }
 
-test("a member passes on what it has read from the log when the one that had that task leaves", async (t) => {
-  const first = await editor(t, "successor");
-  const second = await editor(t, "successor");
-  const plain = await editor(t, "successor", { store: false });
-  const storeLate = await lateAuthor(t, "successor", new Y.Doc());
-  first.text.insert(0, "a");
-  await Promise.all([first.whenSaved, reads(second, "a"), reads(plain, "a")]);
-  // The first member leaves before it has read the entry.
-  t.mock.method(first.room, "broadcast", async () => undefined);
-  await storeLate((text) => text.insert(0, "a"));
-  await reads(second, "aa");
-  await first.destroy();
-  await reads(plain, "aa");
+async function pasteAndDelete(provider) {
+  provider.text.insert(0, sentence);
+  await provider.whenSaved;
+  provider.text.delete(0, sentence.length);
+  await provider.whenSaved;
+}
+
+/** Resolves when a newcomer would no longer get the sentence. */
+function cleaned(t, name) {
+  return withLog(t, name, async (log) => {
+    while (hasSentence(await itemsOf(log))) await sleep(200);
+  });
+}
+
+describe("deleted text reaches no later reader", { concurrency: true, timeout: 60_000 }, () => {
+  test("once editing pauses, even if an undo could bring it back", async (t) => {
+    const a = await editor(t, "paused");
+    const history = new Y.UndoManager(a.text, { captureTimeout: 0 });
+    await pasteAndDelete(a);
+    await cleaned(t, "paused");
+    history.undo();
+    await a.whenSaved;
+    assert.equal(await storedText(t, "paused"), sentence);
+  });
+
+  test("while others keep typing in a small document", async (t) => {
+    const [a, b] = [await editor(t, "busy"), await editor(t, "busy")];
+    const typing = setInterval(() => a.doc.getText("other").insert(0, "."), 500);
+    t.after(() => clearInterval(typing));
+    await pasteAndDelete(b);
+    await cleaned(t, "busy");
+  });
+
+  test("once its author has left", async (t) => {
+    await store(t, "left", letters(100_000));
+    const a = await editor(t, "left");
+    await pasteAndDelete(a);
+    await a.destroy();
+    assert.equal(hasSentence(await withLog(t, "left", itemsOf)), false);
+  });
+
+  for (const format of [undefined, 1, 2]) {
+    test(`once the next writer has come; the format of its cached position: ${format}`, async (t) => {
+      const [name, author, values] = [`closed.${format}`, new Y.Doc(), new Map()];
+      await withLog(t, name, (log) => {
+        const appended = [];
+        author.on("update", (update) => appended.push(log.append(update)));
+        author.getText().insert(0, `${sentence} Kept.`);
+        author.getText().delete(0, sentence.length);
+        return Promise.all(appended);
+      });
+      const [doc, cache] = [new Y.Doc(), { get: (key) => values.get(key), set: (key, text) => values.set(key, text) }];
+      if (format) {
+        const reader = await editor(t, name, { cache, right: { observe: true } });
+        await reader.destroy();
+        Y.applyUpdate(doc, Y.encodeStateAsUpdate(reader.doc));
+      }
+      const key = `hyroute ${name}.yjs`;
+      if (format === 1) values.set(key, JSON.stringify([1, ...JSON.parse(values.get(key)).slice(1, 6)]));
+      assert.ok(hasSentence(await withLog(t, name, itemsOf)));
+      await editor(t, name, { doc, cache });
+      await cleaned(t, name);
+      assert.equal(await storedText(t, name), " Kept.");
+    });
+  }
 });
 
 test("a read-only member loads the document alone, and saves nothing", async (t) => {

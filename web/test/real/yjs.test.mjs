@@ -8,7 +8,6 @@ import { HyrouteProvider } from "hyroute/yjs";
 import { Awareness, applyAwarenessUpdate, encodeAwarenessUpdate } from "y-protocols/awareness";
 import * as Y from "yjs";
 import { until } from "../../../internal/testbed/until.mjs";
-import { withNote } from "../../src/adapters/yjs/note.ts";
 import { open, sharedNode } from "./clients.mjs";
 import { examples } from "./doc-examples.mjs";
 import { freePort, startNode } from "./message-node.mjs";
@@ -28,15 +27,17 @@ async function editor(t, name, options) {
 }
 
 const reads = ({ doc, text }, expected) => until(doc, "update", () => text.toString() === expected);
+const delivered = (provider) => until(provider, "unsyncedChanges", () => !provider.hasUnsyncedChanges);
 const sees = ({ awareness }, other, cursor) =>
   until(awareness, "change", () => awareness.getStates().get(other.doc.clientID)?.cursor === cursor);
 
-for (const directLimit of [0, 16]) {
-  test(`directLimit ${directLimit}: a newcomer has the document when synced, and offline edits merge`, async (t) => {
+for (const store of [true, false]) {
+  test(`store ${store}: a newcomer has the document when synced, and offline edits merge`, async (t) => {
     const name = randomUUID();
-    const a = await editor(t, name, { directLimit });
+    const a = await editor(t, name, { store });
     a.text.insert(0, "one two");
-    const [b, c] = await Promise.all([editor(t, name, { directLimit }), editor(t, name, { directLimit })]);
+    await delivered(a);
+    const [b, c] = await Promise.all([editor(t, name, { store }), editor(t, name, { store })]);
     assert.deepEqual([b.text.toString(), c.text.toString()], ["one two", "one two"]);
 
     await b.disconnect();
@@ -47,12 +48,13 @@ for (const directLimit of [0, 16]) {
     await Promise.all([a, b, c].map((provider) => reads(provider, "two three")));
   });
 
-  test(`directLimit ${directLimit}: updates may exceed a room's message limit`, async (t) => {
+  test(`store ${store}: updates may exceed a room's message limit`, async (t) => {
     const name = randomUUID();
     const large = "0123456789é".repeat(200_000);
-    const a = await editor(t, name, { directLimit });
+    const a = await editor(t, name, { store });
     a.text.insert(0, large);
-    const b = await editor(t, name, { directLimit });
+    await delivered(a);
+    const b = await editor(t, name, { store });
     assert.ok(b.text.toString() === large);
     b.text.insert(0, large);
     b.text.insert(0, "!");
@@ -77,6 +79,29 @@ test("awareness reaches newcomers, ends with the membership and returns with it"
   await Promise.all([sees(a, b, 100), sees(b, a, 1)]);
 });
 
+for (const secret of [undefined, "the secret of a document with cursors"]) {
+  test(`the node gives a newcomer the last awareness states, also after a restart; secret: ${!!secret}`, async (t) => {
+    const port = await freePort();
+    let own = await startNode(port);
+    t.after(() => own.stop());
+    const start = async () => provide(t, await open(t, own.url, { warning() {} }), "kept", { secret });
+    const [idle, leaver] = [await start(), await start()];
+    for (const provider of [idle, leaver]) provider.awareness.setLocalState({ cursor: 1 });
+    idle.awareness.setLocalState({ cursor: 2, notes: "x".repeat(100_000) });
+    await Promise.all([sees(leaver, idle, 2), sees(idle, leaver, 1)]);
+    await leaver.destroy();
+    const broadcast = t.mock.method(idle.room, "broadcast");
+    const first = await start();
+    await sees(first, idle, 2);
+    assert.deepEqual([first.awareness.getStates().size, broadcast.mock.callCount()], [2, 0]);
+    assert.equal(first.memberOf(idle.doc.clientID).id, idle.room.self.id);
+
+    await own.stop();
+    own = await startNode(port);
+    await sees(await start(), idle, 2);
+  });
+}
+
 test("a member's state does not time out, since a hidden tab may not renew it", async (t) => {
   const setInterval = t.mock.method(globalThis, "setInterval");
   const doc = new Y.Doc();
@@ -98,21 +123,16 @@ test("an unchanged state is renewed only while a member needs that", async (t) =
   const [author, watcher] = [await editor(t, "renewals"), await editor(t, "renewals")];
   const { awareness } = author;
   const renew = () => awareness.setLocalState(awareness.getLocalState());
-  // An edit follows the sender's earlier messages.
-  async function flush(from, to) {
-    from.text.insert(0, "x");
-    await reads(to, from.text.toString());
-  }
-  // The watcher's clock alone would not tell, because the answer to a pull has the state too.
   const broadcast = t.mock.method(author.room, "broadcast");
-  const clockAt = (provider) => provider.awareness.meta.get(awareness.clientID).clock;
+  const clockAt = (provider) => provider.awareness.meta.get(awareness.clientID)?.clock;
+  let marks = 0;
   async function arrives(action) {
-    await flush(watcher, author);
+    watcher.awareness.setLocalState({ cursor: ++marks });
+    await sees(author, watcher, marks);
     const before = broadcast.mock.callCount();
     action();
     if (broadcast.mock.callCount() === before) return false;
-    await flush(author, watcher);
-    assert.equal(clockAt(watcher), clockAt(author));
+    await until(watcher.awareness, "update", () => clockAt(watcher) === clockAt(author));
     return true;
   }
   const present = (count) => until(author.room, "change", () => author.room.others.length === count);
@@ -135,22 +155,12 @@ test("an unchanged state is renewed only while a member needs that", async (t) =
   t.after(() => doc.destroy());
   const borrowed = new Awareness(doc);
   borrowed.setLocalState({ cursor: "other" });
-  const newcomers = {
-    "a member that says nothing": async () => (await node.join(t)).join("renewals.yjs"),
-    "a provider with a borrowed awareness": async () => {
-      const provider = new HyrouteProvider(await node.join(t), "renewals", doc, { awareness: borrowed });
-      await Promise.all([sees(author, provider, "other"), sees(provider, author, 3)]);
-      return { leave: () => provider.destroy() };
-    },
-  };
-  for (const [who, join] of Object.entries(newcomers)) {
-    const member = await join();
-    await present(2);
-    assert.equal(await arrives(renew), true, who);
-    await member.leave();
-    await present(1);
-    assert.equal(await arrives(renew), false, `${who} has left`);
-  }
+  const borrower = new HyrouteProvider(await node.join(t), "renewals", doc, { awareness: borrowed });
+  await Promise.all([sees(author, borrower, "other"), sees(borrower, author, 3)]);
+  assert.equal(await arrives(renew), true, "a provider has a borrowed awareness");
+  await borrower.destroy();
+  await present(1);
+  assert.equal(await arrives(renew), false, "that provider has left");
 
   applyAwarenessUpdate(watcher.awareness, encodeAwarenessUpdate(borrowed, [doc.clientID]), "another provider");
   assert.equal(await arrives(renew), true, "another provider uses the watcher's awareness");
@@ -188,7 +198,8 @@ test("a provider that ends leaves the states of its successor in a shared awaren
   const providers = [];
   for (const _ of [1, 2]) {
     providers.push(new HyrouteProvider(await node.join(t), "successor", doc, { awareness }));
-    await providers.at(-1).whenSynced;
+    await until(providers.at(-1), "status", () => providers.at(-1).room);
+    await until(providers.at(-1).room, "message", () => providers.at(-1).memberOf(other.doc.clientID));
   }
   await providers[0].destroy();
   assert.deepEqual([...awareness.getStates().values()], [{ cursor: "own" }, { cursor: "other" }]);
@@ -208,7 +219,7 @@ for (const [ending, end] of Object.entries(endings)) {
       const [name, large] = [randomUUID(), "x".repeat(3_000_000)];
       const keeper = await editor(t, name);
       const runtime = await node.join(t);
-      const importer = provide(t, runtime, name, { directLimit: moment === "synced" ? 16 : 0 });
+      const importer = provide(t, runtime, name);
       const errors = [];
       importer.on("error", (error) => errors.push(error));
       importer.text.insert(0, large);
@@ -220,53 +231,26 @@ for (const [ending, end] of Object.entries(endings)) {
   }
 }
 
-test("changes are unsynced until another member has them", async (t) => {
+test("changes are unsynced until the node has them", async (t) => {
   const a = await editor(t, "unsynced");
   const numbers = [];
   a.on("unsyncedChanges", ({ number }) => numbers.push(number));
-  const saved = () => until(a, "unsyncedChanges", () => !a.hasUnsyncedChanges);
   a.text.insert(0, "one ");
   a.text.insert(4, "two");
-  await a.room.setState("a round trip");
   assert.equal(a.unsyncedChanges, 2);
 
   const b = provide(t, await node.join(t), "unsynced");
-  await saved();
+  await delivered(a);
   await reads(b, "one two");
   assert.equal(b.hasUnsyncedChanges, false);
   await a.disconnect();
   a.text.delete(0, 4);
   assert.equal(a.unsyncedChanges, 1);
   a.connect();
-  await saved();
+  await delivered(a);
   await reads(b, "two");
   assert.deepEqual(numbers, [2, 0, 1, 0]);
 });
-
-for (const directLimit of [0, 16]) {
-  test(`directLimit ${directLimit}: without store, no member holds back the acknowledgement of a change`, async (t) => {
-    // An acknowledgement that is held back leaves when a long timer fires.
-    const [startTimer, shortDelay] = [setTimeout, 50];
-    let longTimers = 0;
-    t.mock.method(globalThis, "setTimeout", (action, delay, ...values) =>
-      startTimer(() => {
-        if (delay > shortDelay) longTimers++;
-        action(...values);
-      }, delay),
-    );
-    const name = randomUUID();
-    const author = await editor(t, name, { directLimit });
-    await editor(t, name, { directLimit });
-    // Other timers fire now and then, and other traffic may carry a single acknowledgement.
-    for (let edits = 0, inRow = 0; inRow < 4; edits++) {
-      assert.ok(edits < 100, "the changes are confirmed only after timers");
-      const before = longTimers;
-      author.text.insert(0, "x");
-      await until(author, "unsyncedChanges", () => !author.hasUnsyncedChanges);
-      inRow = longTimers === before ? inRow + 1 : 0;
-    }
-  });
-}
 
 test("leaving says which changes it could not deliver", async (t) => {
   const own = await startNode(await freePort());
@@ -294,37 +278,30 @@ test("a provider outlasts a name that is taken", async (t) => {
   await provider.whenSynced;
 });
 
-test("an edit that reached only one member spreads when its author leaves", async (t) => {
-  const editors = [await editor(t, "partial"), await editor(t, "partial"), await editor(t, "partial")];
-  const room = await (await node.join(t)).join("partial.yjs");
-  const doc = new Y.Doc();
-  doc.getText().insert(0, "last words");
-  await room.send(room.members[1], Uint8Array.of(3, 3, ...withNote(Y.encodeStateAsUpdate(doc), { count: 1 })));
-  await reads(editors[1], "last words");
-  await room.leave();
-  await Promise.all(editors.map((provider) => reads(provider, "last words")));
-});
-
-test("members sync when the oldest leaves without having answered", async (t) => {
-  const me = await node.join(t);
-  const silent = await me.join("silent.yjs");
-  const [a, b] = [provide(t, me, "silent"), provide(t, me, "silent")];
+test("a document sends no edit as a message, and waits for no member", async (t) => {
+  const silent = await (await node.join(t)).join("silent.yjs");
+  const kinds = [];
+  silent.on("message", ({ value }) => kinds.push(value[0]));
+  const [a, b] = [await editor(t, "silent", { directLimit: 16 }), await editor(t, "silent")];
   a.text.insert(0, "draft");
-  await until(silent, "change", () => silent.members.length === 3);
-  assert.deepEqual([a.synced, b.synced], [false, false]);
-  await silent.leave();
-  await Promise.all([a.whenSynced, b.whenSynced, reads(b, "draft")]);
+  await reads(b, "draft");
+  assert.equal(a.room.fanout, "node");
+  await Promise.all([a.destroy(), b.destroy()]);
+  await until(silent, "change", () => silent.others.length === 0);
+  assert.deepEqual(
+    kinds.filter((kind) => kind !== 4),
+    [],
+  );
 });
 
-test("unreadable messages are reported, and editing goes on", async (t) => {
+test("an unreadable awareness state is reported, and editing goes on", async (t) => {
   const a = await editor(t, "noise");
   const errors = [];
   a.on("error", ({ code }) => errors.push(code));
   const room = await (await node.join(t)).join("noise.yjs");
-  const noise = ["hello", Uint8Array.of(3, 3, 9, 255), Uint8Array.of(4, 3, 1)];
-  for (const value of noise) await room.broadcast(value);
-  await until(a, "error", () => errors.length === noise.length);
-  assert.deepEqual(new Set(errors), new Set(["unsupported-payload"]));
+  for (const value of ["hello", Uint8Array.of(3, 3, 9, 255), Uint8Array.of(4, 3, 1)]) await room.broadcast(value);
+  await until(a, "error", () => errors.length > 0);
+  assert.deepEqual(errors, ["unsupported-payload"]);
   (await editor(t, "noise")).text.insert(0, "fine");
   await reads(a, "fine");
 });
@@ -343,6 +320,7 @@ for (const [name, install] of Object.entries(throwers)) {
     t.after(() => doc.destroy());
     Y.applyUpdate(doc, Y.encodeStateAsUpdate(a.doc));
     a.text.delete(0, 4);
+    await a.whenSaved;
     doc.getText().insert(10, " offline");
     const failure = new Error("the view is not mounted yet");
     const fail = t.mock.fn(() => true);
@@ -363,7 +341,7 @@ test("an awareness state that cannot be encoded is reported, and does not keep a
   const a = provide(t, await node.join(t), "unencodable");
   a.awareness.setLocalState({ toJSON: () => assert.fail("no JSON") });
   a.text.insert(0, "text");
-  await a.whenSynced;
+  await a.whenSaved;
   assert.equal((await editor(t, "unencodable")).text.toString(), "text");
   assert.equal(logged.mock.calls[0].arguments[0].message, "no JSON");
 });
@@ -385,7 +363,7 @@ test("a newcomer that reaches a restarted node first waits for the former member
   const port = await freePort();
   let own = await startNode(port);
   t.after(() => own.stop());
-  const start = async () => provide(t, await open(t, own.url), "restart");
+  const start = async () => provide(t, await open(t, own.url), "restart", { store: false });
   const [a, b] = [await start(), await start()];
   await Promise.all([a.whenSynced, b.whenSynced]);
   a.text.insert(0, "before");
@@ -407,9 +385,9 @@ test("mistakes are named, and a borrowed awareness outlives the provider", async
   assert.throws(() => new HyrouteProvider(me, "a"), /doc must be/);
   assert.throws(() => new HyrouteProvider(me, "a", doc, { password: "x" }), /password/);
 
-  const refused = provide(t, me, "a", { directLimit: -1 });
+  const refused = provide(t, me, "a", { secret: "" });
   assert.equal((await new Promise((resolve) => refused.on("error", resolve))).code, "bad-option");
-  await assert.rejects(refused.whenSynced, /directLimit/);
+  await assert.rejects(refused.whenSynced, /secret/);
 
   const awareness = new Awareness(doc);
   const provider = new HyrouteProvider(me, "a", doc, { awareness });

@@ -5,7 +5,7 @@ import * as Y from "yjs";
 import { seeds } from "../../../internal/testbed/tier.mjs";
 import { Changes } from "../../src/adapters/yjs/changes.ts";
 import { encodeEntries, historyOf } from "../../src/adapters/yjs/log-entries.ts";
-import { isCounted, type Pending, Unsaved } from "../../src/adapters/yjs/unsaved.ts";
+import { type Pending, Unsaved } from "../../src/adapters/yjs/unsaved.ts";
 import type { RoomLogItem } from "../../src/index.ts";
 
 const provider = {};
@@ -20,7 +20,7 @@ const encode = (unsaved: Unsaved, pending: readonly Pending[] = unsaved.pending)
   encodeEntries(unsaved.doc, unsaved.select(pending), historyOf(unsaved.doc)).map(({ update }) => update);
 
 function readBack(unsaved: Unsaved, entries: Uint8Array[]): void {
-  const items = entries.map((value) => ({ type: "entry", value }) as RoomLogItem);
+  const items = entries.map((value) => ({ type: "entry", value, position: "1.1" }) as RoomLogItem);
   unsaved.apply(items, (_, why) => assert.fail(why));
   unsaved.reached("1.1");
 }
@@ -61,14 +61,11 @@ test("a change counts as saved only when the log has it and all that it builds o
       return state % below;
     };
     const members = [member(), member(), member()];
-    const broadcasts: Uint8Array[] = [];
     let log: Uint8Array[] = [];
     for (const { doc, states, changes } of members) {
       doc.clientID = random(1e6);
       doc.on("update", (update: Uint8Array, origin: unknown) => {
-        if (origin === provider) return;
-        broadcasts.push(update);
-        states[changes.last] = update;
+        if (origin !== provider) states[changes.last] = update;
       });
     }
     const read = (one: ReturnType<typeof member>): void => {
@@ -76,7 +73,7 @@ test("a change counts as saved only when the log has it and all that it builds o
       one.read = log.length;
     };
     const save = ({ unsaved }: ReturnType<typeof member>, all: boolean): void => {
-      const pending = all ? unsaved.pending : unsaved.needed();
+      const pending = unsaved.pending.slice(all ? 0 : -1); // an earlier one may be refused, or wait its turn
       if (pending.length > 0) log.push(...encode(unsaved, pending));
     };
 
@@ -84,20 +81,15 @@ test("a change counts as saved only when the log has it and all that it builds o
       const one = members[random(3)]!;
       const action = random(100);
       if (action < 45) edit(one.doc, random);
-      else if (action < 75) {
-        // Broadcasts get lost, repeated and reordered.
-        const update = broadcasts.at(-1 - random(4));
-        if (update) Y.applyUpdate(one.doc, update, provider);
-      } else if (action < 87) read(one);
-      else if (action < 99) save(one, random(2) === 0);
+      else if (action < 75) read(one);
+      else if (action < 97) save(one, random(2) === 0);
       else {
         log = [];
         for (const other of members) {
           other.read = 0;
-          other.unsaved.lost(true);
+          other.unsaved.lost(random(3) > 0); // it may be read-only at this moment
         }
       }
-      assert.equal(one.unsaved.firstCounted, one.unsaved.pending.find(isCounted), `seed ${seed}, step ${step}`);
       const stored = documentOf(log);
       (one.changes.unsynced === 0 ? one.states : []).forEach((saved) => {
         assert.ok(contains(stored, saved), `seed ${seed}, step ${step}`);

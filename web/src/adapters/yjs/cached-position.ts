@@ -25,7 +25,7 @@ const recent = new Map<string, string>();
 
 export function checkCache(cache: DocumentCache | undefined, store: boolean): void {
   if (cache === undefined || (store && typeof cache?.get === "function" && typeof cache.set === "function")) return;
-  throw badOption("cache", "an object with get and set, together with store: true", cache);
+  throw badOption("cache", "an object with get and set, for a stored document", cache);
 }
 
 /**

@@ -3,10 +3,7 @@ import { inMicrotask } from "../../base/async.ts";
 import { contentKinds, isItem } from "./library.ts";
 import { hasOwnContents } from "./preloaded.ts";
 
-/**
- * Counts the changes to a document that no other member is known to have, or with storage, that the node is not known
- * to have. It lasts across all memberships of a provider.
- */
+/** Counts the changes to a document that the node is not known to have, across all memberships of a provider. */
 export class Changes {
   /** The number of the latest change. What the document held at the start counts as one, unless it was preloaded. */
   last: number;

@@ -1,24 +1,30 @@
 import { encodeStateAsUpdate } from "yjs";
 import type { Timer } from "../../base/async.ts";
-import { slowestRate } from "../../base/backlog.ts";
-import type { RoomLog, RoomLogItem } from "../../index.ts";
+import type { Room, RoomLog, RoomLogItem } from "../../index.ts";
 import { clocksOf, contentsOfDocument, holdsBack } from "./contents.ts";
-import { historyOf, largeUpdate } from "./log-entries.ts";
+import { historyOf } from "./log-entries.ts";
 import { indexOf } from "./log-state.ts";
 import { makeSnapshot, readAll, type Snapshot } from "./snapshot.ts";
+import { smallDocument, Turns } from "./turns.ts";
 import type { Unsaved } from "./unsaved.ts";
 
 // A log may be this many times as large as its document, plus some bytes. Many entries make opening slow.
 const maxGrowth = 2;
-const whileEditing: Allowance = { bytes: 2048, entries: 1000 };
+const whileEditing: Allowance = { bytes: 16 << 10, entries: 1000 };
 const onLeaving: Allowance = { bytes: 0, entries: 100 };
 // The least that an entry costs on the wire. A snapshot is due only when the entries have cost as much as it will.
 const bytesPerEntry = 64;
 // Measuring a document means encoding it, so it gets a small share of the time.
 const shortestPause = 1000;
 const pausePerMeasuring = 200;
-// In milliseconds, besides the time that the slowest link needs for the snapshot.
-const shortestTurn = 5000;
+const pauseAfterFailure = 30_000;
+
+// Deleted content is removed when no entry has come for the first time, and from a small document after the second.
+const editingPause = 2000;
+const longestDirty = 6000;
+// What that may cost a link, in bytes per millisecond. A member that leaves removes it anyway up to this size.
+const cleaningRate = 2;
+const maxCleanedOnLeaving = 256 << 10;
 
 interface Allowance {
   readonly bytes: number;
@@ -26,83 +32,123 @@ interface Allowance {
 }
 
 export interface CompactorHooks {
-  /** How many members would compact before this one. */
-  rank(): number;
-  /** Tells the other members, because one that has just joined or returned may put itself first too. */
-  setCompacting(compacts: boolean): void;
-  /** Resolves when `done` is true, or when a new read has reached the log's end. */
+  /** Resolves when `done` is true, or when it may never be. */
   readBack(done: () => boolean): Promise<void>;
   failed(error: unknown): void;
 }
 
-/** Replaces a log by a snapshot when it has outgrown its document. The members take turns, in the order of `rank`. */
+/** Replaces a log by a snapshot when it has outgrown its document, or has deleted content that readers would get. */
 export class Compactor {
+  readonly #room: Room;
   readonly #log: RoomLog;
   readonly #unsaved: Unsaved;
-  readonly #needsPayers: boolean;
   readonly #hooks: CompactorHooks;
+  readonly #turns: Turns;
   /** The document's encoded size when it was last measured, and the log's before that. */
   #size: number;
   #pause = shortestPause;
   #timer: Timer | undefined;
-  /**
-   * When this member's turn begins. Undefined while no snapshot is due. It is fixed, because a member that was before
-   * this one may be uploading already.
-   */
-  #turnAt: number | undefined;
+  /** Where the log's snapshot ends. Undefined until the log is loaded. */
+  #start: number | undefined;
+  // By `performance.now`. The log has had no snapshot since `#compactedAt`.
+  #compactedAt = 0;
+  #entryAt = 0;
+  #dirtySince: number | undefined;
+  #failedAt = -Infinity;
+  #hasGrown = false;
   #running: Promise<void> | undefined;
   #stopped = false;
 
-  /** `needsPayers` is false on a node without logins. */
-  constructor(log: RoomLog, unsaved: Unsaved, needsPayers: boolean, hooks: CompactorHooks) {
+  constructor(room: Room, log: RoomLog, unsaved: Unsaved, hooks: CompactorHooks) {
+    this.#room = room;
     this.#log = log;
     this.#unsaved = unsaved;
-    this.#needsPayers = needsPayers;
     this.#hooks = hooks;
+    this.#turns = new Turns(room);
     this.#size = this.#logSize;
   }
 
-  /** Notes that the log has grown. The document may have shrunk, too. */
+  /** Notes that the log has been loaded, or has grown. The document may have shrunk, too. */
   watch(): void {
-    if (this.#stopped) return;
-    const outgrown = this.#outgrown(whileEditing);
-    // Another member has compacted. The timer may not run before the next snapshot is due, as in a hidden tab.
-    if (!outgrown) this.#turnAt = undefined;
-    if (!this.#running && this.#turnAt === undefined && outgrown) this.#check();
+    this.#entryAt = performance.now();
+    this.#hasGrown ||= this.#start !== undefined;
+    if (this.#start === undefined) this.#begin();
+    this.#noteSnapshot(this.#log.start);
+    if (this.#isDirty) this.#dirtySince ??= this.#entryAt;
+    if (!this.#mayRun) return;
+    // The timer may not run in time, as in a hidden tab.
+    if (this.#outgrown(whileEditing) && this.#entryAt > this.#failedAt + pauseAfterFailure) this.#check();
     else this.#timer ??= setTimeout(() => this.#check(), this.#pause);
   }
 
-  /** Leaves the log small for the time in which nobody is there. */
+  /** Leaves the log small and clean for the time in which nobody is there. */
   async finish(): Promise<void> {
+    this.#turns.cancel();
     await this.#running;
-    if (this.#hooks.rank() > 0) return;
+    if (this.#turns.rank > 0 || !(this.#hasGrown || this.#isDirty)) return;
     this.#measure();
-    if (this.#outgrown(onLeaving)) await this.#run(onLeaving);
+    const mayClean = this.#size <= maxCleanedOnLeaving || performance.now() >= this.#affordableAt;
+    const isDue = (): boolean => this.#outgrown(onLeaving) || (this.#isDirty && mayClean);
+    if (isDue()) await this.#compact(isDue);
   }
 
-  /** Forgets what was due, until the next `watch`. */
-  pause(): void {
+  /** Forgets the log, until the next `watch`. */
+  reset(): void {
     this.#stopTimer();
-    this.#turnAt = undefined;
+    this.#turns.cancel();
+    this.#start = this.#dirtySince = undefined;
   }
 
+  /** From now on, only `finish` compacts. */
   stop(): void {
     this.#stopped = true;
-    this.pause();
+    this.#stopTimer();
+    this.#turns.cancel();
+  }
+
+  get #mayRun(): boolean {
+    return !this.#stopped && !this.#running && this.#start !== undefined && !this.#room.self.readOnly;
   }
 
   get #logSize(): number {
     return this.#log.info.snapshotBytes + this.#log.info.entryBytes;
   }
 
-  get #turnLength(): number {
-    return shortestTurn + this.#size / slowestRate;
+  /** Whether the log has content that a snapshot would leave out as deleted. */
+  get #isDirty(): boolean {
+    const { doc, stored } = this.#unsaved;
+    return doc.gc && (stored.lastDeletion?.[0] ?? 0) > Math.max(this.#start ?? Infinity, this.#log.start);
+  }
+
+  get #affordableAt(): number {
+    return this.#compactedAt + this.#size / cleaningRate;
+  }
+
+  /** When to remove the deleted content. */
+  get #cleanAt(): number {
+    if (!this.#isDirty) return Infinity;
+    const latest = this.#size <= smallDocument ? (this.#dirtySince ?? Infinity) + longestDirty : Infinity;
+    return Math.max(this.#affordableAt, Math.min(this.#entryAt + editingPause, latest));
+  }
+
+  // The node does not tell the time of its snapshot. That is before any deletion that the log still has.
+  #begin(): void {
+    this.#start = this.#log.start;
+    const age = this.#isDirty ? Date.now() - this.#unsaved.stored.lastDeletion![1] : 0;
+    this.#compactedAt = performance.now() - Math.max(age, smallDocument / cleaningRate);
+  }
+
+  #noteSnapshot(index: number): void {
+    if (this.#start === undefined || index <= this.#start) return;
+    this.#start = index;
+    this.#compactedAt = performance.now();
+    this.#dirtySince = this.#isDirty ? this.#compactedAt : undefined;
   }
 
   #outgrown(allowance: Allowance): boolean {
-    const { entries } = this.#log.info;
+    const { entries, maxBytes } = this.#log.info;
     if (entries > Math.max(allowance.entries, this.#size / bytesPerEntry)) return true;
-    return entries > 0 && this.#logSize > maxGrowth * this.#size + allowance.bytes;
+    return entries > 0 && this.#logSize > maxGrowth * this.#size + Math.min(allowance.bytes, maxBytes / 8);
   }
 
   #measure(): void {
@@ -116,43 +162,45 @@ export class Compactor {
     this.#timer = undefined;
   }
 
+  /** Begins a compaction if one is due, and otherwise plans the next check. */
   #check(): void {
     this.#stopTimer();
+    if (!this.#mayRun) return;
     this.#measure();
-    if (!this.#outgrown(whileEditing)) {
-      this.#turnAt = undefined;
+    const wait = this.#timeLeft();
+    if (wait > 0) {
+      if (wait < Infinity) this.#timer = setTimeout(() => this.#check(), Math.max(wait, this.#pause - shortestPause));
       return;
     }
-    this.#turnAt ??= this.#nextTurn();
-    if (performance.now() >= this.#turnAt) void this.#run(whileEditing);
-    else this.watch();
-  }
-
-  #nextTurn(): number {
-    return performance.now() + this.#hooks.rank() * this.#turnLength;
-  }
-
-  #run(allowance: Allowance): Promise<void> {
-    this.#running ??= this.#compactOrBackOff(allowance).finally(() => {
+    const isDue = (): boolean => this.#timeLeft() <= 0 && !this.#room.self.readOnly;
+    this.#running = this.#turns.run(this.#size, isDue, () => this.#compact(isDue));
+    void this.#running.then(() => {
       this.#running = undefined;
+      if (this.#mayRun) this.#timer ??= setTimeout(() => this.#check(), this.#pause);
     });
-    return this.#running;
   }
 
-  async #compactOrBackOff(allowance: Allowance): Promise<void> {
+  #timeLeft(): number {
+    this.#noteSnapshot(this.#log.start);
+    const due = this.#outgrown(whileEditing) ? 0 : this.#cleanAt;
+    return Math.max(due, this.#failedAt + pauseAfterFailure) - performance.now();
+  }
+
+  async #compact(isDue: () => boolean): Promise<void> {
+    const { stored } = this.#unsaved;
+    const start = this.#log.start;
     // Another member may compact during any of these steps.
-    const isDue = (): boolean => this.#outgrown(allowance);
-    this.#hooks.setCompacting(this.#size > largeUpdate);
+    const isNeeded = (): boolean => this.#log.start <= start || isDue();
     try {
       let snapshot = await this.#snapshotFromCopy();
-      if (!snapshot && isDue()) snapshot = await this.#snapshotFromLog();
-      if (snapshot && isDue()) await this.#log.snapshotWith(snapshot.position, snapshot.value, snapshot.terms);
-      this.#turnAt = undefined;
+      if (!snapshot && isNeeded()) snapshot = await this.#snapshotFromLog();
+      if (!snapshot || !isNeeded()) return;
+      await this.#log.snapshotWith(snapshot.position, snapshot.value, snapshot.terms);
+      if (this.#unsaved.stored === stored) this.#noteSnapshot(indexOf(snapshot.position));
     } catch (error) {
-      this.#turnAt = this.#nextTurn() + this.#turnLength;
+      if (this.#unsaved.stored === stored) this.#failedAt = performance.now();
       this.#hooks.failed(error);
     }
-    this.#hooks.setCompacting(false);
   }
 
   /**
@@ -163,7 +211,7 @@ export class Compactor {
     const unsaved = this.#unsaved;
     const { doc, stored, serial } = unsaved;
     const { position, payers } = stored;
-    if (!position || holdsBack(doc) || (this.#needsPayers && !payers)) return undefined;
+    if (!position || holdsBack(doc) || (this.#room.self.user && !payers)) return undefined;
     const contents = contentsOfDocument(doc);
     const update = encodeStateAsUpdate(doc);
     const value = payers?.appendTo(update, doc, clocksOf(doc)) ?? update;

@@ -9,7 +9,7 @@ import {
   type Transaction,
 } from "yjs";
 import { isItem } from "./library.ts";
-import { type Clocks, type Range, raise } from "./ranges.ts";
+import type { Clocks, Range } from "./ranges.ts";
 
 export interface Contents {
   readonly insertions: Range[];
@@ -61,23 +61,7 @@ export function collectedIn({ store }: Doc, insertions: Range[]): Range[] {
   return collected;
 }
 
-/** What another document must have before it can apply these insertions. */
-export function dependenciesOf({ store }: Doc, insertions: Range[]): Clocks {
-  const needed: Clocks = new Map();
-  for (const { client, start, end } of insertions) {
-    raise(needed, client, start);
-    const structs = store.clients.get(client)!;
-    for (let i = findIndexSS(structs, start); i < structs.length && structs[i]!.id.clock < end; i++) {
-      const item = structs[i]!;
-      if (!isItem(item)) continue;
-      const parent = item.parent && "_item" in item.parent ? item.parent._item?.id : undefined;
-      for (const id of [item.origin, item.rightOrigin, parent]) if (id) raise(needed, id.client, id.clock + 1);
-    }
-  }
-  return needed;
-}
-
-export function rangesOf({ clients }: Transaction["deleteSet"]): Range[] {
+function rangesOf({ clients }: Transaction["deleteSet"]): Range[] {
   return [...clients].flatMap(([client, items]) =>
     items.map(({ clock, len }) => ({ client, start: clock, end: clock + len })),
   );

@@ -21,10 +21,6 @@ export class IdSet {
     return { insertions: this.insertions.ranges, deletions: this.deletions.ranges };
   }
 
-  get isEmpty(): boolean {
-    return this.insertions.clients.size + this.deletions.clients.size === 0;
-  }
-
   add({ insertions, deletions }: Contents): void {
     for (const range of insertions) this.insertions.add(range);
     for (const range of deletions) this.deletions.add(range);
@@ -53,15 +49,4 @@ export class IdSet {
     });
     return { insertions: spans.filter(({ start, end }) => start < end), deletions };
   }
-
-  /** What is left of a part without this set, which has its latest changes. */
-  before(part: Difference): Difference {
-    const spans = part.insertions.map((span) => ({ ...span, end: this.insertions.startOfRun(span.client, span.end) }));
-    const deletions = new RangeSet(part.deletions.ranges.filter((range) => !this.deletions.has(range)));
-    return { insertions: spans.filter(({ start, end }) => start < end), deletions };
-  }
-}
-
-export function isEmpty({ insertions, deletions }: Difference): boolean {
-  return insertions.length + deletions.clients.size === 0;
 }

@@ -5,7 +5,7 @@
  */
 
 import { Awareness } from "y-protocols/awareness";
-import type { Doc } from "yjs";
+import type { Doc, Transaction } from "yjs";
 import { deferred, inMicrotask } from "../../base/async.ts";
 import { HyrouteError, messageOf } from "../../base/errors.ts";
 import { markRaw } from "../../base/frameworks.ts";
@@ -29,17 +29,17 @@ import { isCounted, Unsaved } from "./unsaved.ts";
 export interface ProviderOptions {
   /** An instance to share with other providers. By default the provider creates one, and destroys it. */
   awareness?: Awareness;
-  /** With `store`, the application's cache of this document. A visit then downloads only what has changed. */
+  /** The application's cache of this document. A visit then downloads only what has changed. */
   cache?: DocumentCache | undefined;
   /** False waits for a call of `connect`. Default true. */
   connect?: boolean;
-  /** As in `Runtime.join`. */
+  /** @deprecated It has no effect, because a document opens no direct connections. */
   directLimit?: number;
-  /** With `store`, fills the empty document that it is given. All members get that content once, if there is no log. */
+  /** Fills the empty document that it is given. All members get that content once, if there is no log. */
   initialContent?: (doc: Doc) => unknown;
   /** As in `Runtime.join`. It encrypts the document and the awareness. */
   secret?: string;
-  /** Keeps the document in the room's log on the node, so that it outlasts its members. Default false. */
+  /** False keeps the document only in the node's memory, where it ends with the room. Default true. */
   store?: boolean;
 }
 
@@ -77,7 +77,7 @@ export { preloadDocument };
  * import { Doc } from "yjs";
  *
  * const doc = new Doc();
- * const provider = new HyrouteProvider(await connect("localhost:8080"), "shopping", doc, { store: true });
+ * const provider = new HyrouteProvider(await connect("localhost:8080"), "shopping", doc);
  * await provider.whenSynced;
  * doc.getArray("items").push(["milk"]);
  * await provider.whenSaved;
@@ -91,8 +91,9 @@ export class HyrouteProvider {
 
   readonly #name: string;
   readonly #changes: Changes;
-  readonly #unsaved: Unsaved | undefined;
-  readonly #position: CachedPosition | undefined;
+  readonly #stores: boolean;
+  readonly #unsaved: Unsaved;
+  readonly #position: CachedPosition;
   readonly #ownership: Ownership;
   readonly #join: (signal: AbortSignal) => Promise<Room>;
   readonly #ownsAwareness: boolean;
@@ -123,11 +124,11 @@ export class HyrouteProvider {
     if (typeof name !== "string" || !name) throw badOption("name", "a non-empty string", name);
     if (typeof doc?.transact !== "function") throw badOption("doc", "a Y.Doc", doc);
     checkOptions("HyrouteProvider", options, providerOptions);
-    const { awareness, cache, connect = true, directLimit, initialContent, secret, store = false } = options;
+    const { awareness, cache, connect = true, initialContent, secret, store = true } = options;
     if (typeof store !== "boolean") throw badOption("store", "true or false", store);
     if (!store && preloadedContents(doc)) throw badOption("store", "true for a preloaded document", store);
     if (initialContent !== undefined && (typeof initialContent !== "function" || !store))
-      throw badOption("initialContent", "a function, together with store: true", initialContent);
+      throw badOption("initialContent", "a function, for a stored document", initialContent);
     checkCache(cache, store);
 
     markRaw(this);
@@ -138,19 +139,19 @@ export class HyrouteProvider {
     isolateCallbacks(this.awareness);
     this.#name = `${name}.yjs`;
     this.#changes = new Changes(doc, this, (number) => this.#announceChanges(number));
-    this.#unsaved = store ? new Unsaved(doc, this, this.#changes) : undefined;
+    this.#stores = store;
+    this.#unsaved = new Unsaved(doc, this, this.#changes);
     this.#ownership = new Ownership(runtime._user, cache, doc, this.#changes);
-    this.#position = this.#unsaved && new CachedPosition(this.#name, this.#unsaved, cache, this.#ownership);
+    this.#position = new CachedPosition(this.#name, this.#unsaved, cache, this.#ownership);
     this.#announcedSaved = this.saved;
     this.#secret = secret;
     this.#initialContent = initialContent;
-    // Without storage, only the members' acknowledgements tell that a change has arrived.
-    const settings = { directLimit, persist: true, prompt: !store, greets: true };
     this.#join = (signal) => {
-      const reads = this.#unsaved && { after: this.#unsaved.stored.position };
-      return runtime.join(this.#name, { ...settings, signal, secret: this.#secret, reads });
+      const provider = { after: this.#unsaved.stored.position, temporary: !store };
+      return runtime.join(this.#name, { directLimit: 0, persist: true, signal, secret: this.#secret, provider });
     };
     doc.on("destroy", this.destroy);
+    doc.on("update", this.#reportReadOnlyEdit);
     doc.on("beforeTransaction", this.#finishDisconnecting);
     onUnmergeable(doc, this.#refuseUpdate);
     if (connect) this.connect();
@@ -161,7 +162,7 @@ export class HyrouteProvider {
     return this.#disconnecting ? "disconnected" : this.#status;
   }
 
-  /** True once the document has been loaded: with `store` from the node, and from another member if there is one. */
+  /** True once the document has been loaded from the node. */
   get synced(): boolean {
     return this.#synced && !this.#disconnecting;
   }
@@ -176,7 +177,7 @@ export class HyrouteProvider {
     return this.#disconnecting ? undefined : this.#session?.room;
   }
 
-  /** How many changes to this copy have not reached another member that may write or, with `store`, the node. */
+  /** How many changes to this copy have not reached the node. */
   get unsyncedChanges(): number {
     return this.#changes.unsynced;
   }
@@ -191,17 +192,17 @@ export class HyrouteProvider {
     return this.#whenSynced.promise;
   }
 
-  /** With `store`, whether the node has all changes to this copy, and all that they build on. Otherwise false. */
+  /** Whether the node has stored all changes to this copy, and all that they build on. False with `store: false`. */
   get saved(): boolean {
-    return !!this.#unsaved && !this.#unloadable && this.#changes.unsynced === 0;
+    return this.#stores && !this.#unloadable && this.#changes.unsynced === 0;
   }
 
   /**
-   * Saves at once, and resolves when the node has all that the document has now. Rejects if the node refuses it, or if
-   * the provider disconnects first.
+   * Resolves when the node has stored all that the document has now. Rejects if the node refuses it, or if the provider
+   * disconnects first.
    */
   get whenSaved(): Promise<void> {
-    if (!this.#unsaved) return Promise.reject(badOption("store", "true for whenSaved", false));
+    if (!this.#stores) return Promise.reject(badOption("store", "true for whenSaved", false));
     if (this.#unloadable && this.#status === "disconnected") return handled(Promise.reject(this.#unloadable));
     // What an earlier connection has saved may be gone.
     const loading = this.#status !== "disconnected" && !this.#synced && this.#unsaved.pending.length === 0;
@@ -251,7 +252,7 @@ export class HyrouteProvider {
     this.#reported = 0;
     this.#connection = new AbortController();
     const { signal } = this.#connection;
-    const restored = this.#position?.restore();
+    const restored = this.#position.restore();
     const joined = restored?.then(() => this.#join(signal)) ?? this.#join(signal);
     joined.then(
       (room) => (signal.aborted ? room.leave() : this.#attach(room, signal)),
@@ -309,8 +310,9 @@ export class HyrouteProvider {
     this.#destroyed = true;
     this.#end();
     this.#changes.stop();
-    this.#unsaved?.stop();
+    this.#unsaved.stop();
     this.doc.off("destroy", this.destroy);
+    this.doc.off("update", this.#reportReadOnlyEdit);
     this.doc.off("beforeTransaction", this.#finishDisconnecting);
     offUnmergeable(this.doc, this.#refuseUpdate);
     if (this.#ownsAwareness) this.awareness.destroy();
@@ -338,7 +340,7 @@ export class HyrouteProvider {
   }
 
   async #loadedStorage(method: string): Promise<Storage> {
-    if (!this.#unsaved) throw badOption("store", `true for ${method}`, false);
+    if (!this.#stores) throw badOption("store", `true for ${method}`, false);
     if (this.#status !== "disconnected") await this.whenSynced;
     const storage = this.#session?.storage;
     if (!storage?.log) throw this.#unloadable ?? new HyrouteError("closed", `${method} needs a connected Yjs provider`);
@@ -368,8 +370,8 @@ export class HyrouteProvider {
       this.#end(error as HyrouteError);
       return;
     }
-    const progress = { changes: this.#changes, unsaved: this.#unsaved };
-    this.#session = new Session(room, this, progress, {
+    this.#session = new Session(room, this, this.#unsaved, {
+      stores: this.#stores,
       sharesAwareness: !this.#ownsAwareness,
       initialContent: () => this.#initialContent && this.#makeInitialContent(),
       synced: () => this.#setSynced(!signal.aborted),
@@ -377,7 +379,6 @@ export class HyrouteProvider {
         this.#setReadOnly(room.self.readOnly);
         if (!signal.aborted) this.#setStatus(room.status === "joined" ? "connected" : "connecting");
       },
-      editKeptLocal: () => this.#reportEdit(),
       failed: (error) => this.#handlers.emit("error", error),
       closed: (error) => {
         this.#end(error);
@@ -390,20 +391,18 @@ export class HyrouteProvider {
 
   #end(error?: HyrouteError): void {
     const refused = error !== undefined && error.code !== "closed";
-    const [session, synced, { last }] = [this.#session, this.#synced, this.#changes];
-    const connection = this.#connection;
-    const connected = connection?.signal.aborted === false;
+    const [session, connection, { last }] = [this.#session, this.#connection, this.#changes];
     if (refused) this.#reported = last;
     if (error?.reason === "log-damaged" || error?.reason === "log-deleted") this.#unloadable = error;
     connection?.abort();
     this.#disconnecting = false;
     this.#session = undefined;
-    this.#position?.save();
+    this.#position.save();
     this.#left = Promise.all([this.#left, session?.stop()]).then(() => {
-      this.#position?.save();
+      this.#position.save();
       // A later connection takes over what this one has left.
       if (this.#connection !== connection) return;
-      if ((connected || this.#unsaved) && !(synced && session?.alone)) this.#reportLoss(last);
+      this.#reportLoss(last);
       this.#giveUpSaving(error);
     });
     this.#whenSynced.reject(error ?? new HyrouteError("closed", "the Yjs provider disconnected before it had synced"));
@@ -413,23 +412,22 @@ export class HyrouteProvider {
     if (refused) this.#handlers.emit("error", error);
   }
 
-  /** Reports those of the changes so far that others should have got. */
+  /** Reports those of the changes so far that the node should have got. */
   #reportLoss(lastBeforeLeaving: number): void {
     // The loss of the log gets a later number if it is noticed only while leaving.
-    const lost = this.#unsaved?.pending.find((one) => one.serial === 0 && isCounted(one));
+    const lost = this.#unsaved.pending.find((one) => one.serial === 0 && isCounted(one));
     const last = Math.max(lastBeforeLeaving, lost?.change ?? 0);
     const missing = this.#changes.unsynced - (this.#changes.last - last);
-    if (missing <= 0 || last <= this.#reported || (this.#readOnly && (this.#editReported || !this.#unsaved))) return;
+    if (missing <= 0 || last <= this.#reported || (this.#readOnly && this.#editReported)) return;
     this.#reported = last;
-    const fate = this.#unsaved ? "not be saved" : "have reached nobody";
-    const text = `the Yjs provider left the room ${this.#name} with ${missing} changes that may ${fate}`;
+    const text = `the Yjs provider left the room ${this.#name} with ${missing} changes that may not be saved`;
     this.#handlers.emit("error", new HyrouteError("closed", text, { reason: "undelivered", maybe: true }));
   }
 
   #giveUpSaving(error = new HyrouteError("closed", "the Yjs provider disconnected before it had saved")): void {
     if (this.#status !== "disconnected") return;
     this.#ended ??= error;
-    this.#unsaved?.reject(this.#ended);
+    this.#unsaved.reject(this.#ended);
   }
 
   #announceChanges(number: number): void {
@@ -456,12 +454,12 @@ export class HyrouteProvider {
     this.#handlers.emit("readOnly", readOnly);
   }
 
-  #reportEdit(): void {
-    if (this.#editReported) return;
+  readonly #reportReadOnlyEdit = (_update: Uint8Array, _origin: unknown, _doc: Doc, edit: Transaction): void => {
+    if (!this.#session?.room.self.readOnly || this.#editReported || !edit.local || !this.#changes.counts(edit)) return;
     this.#editReported = true;
     const text = `this member of the room ${this.#name} is read-only, so its edits reach nobody`;
     this.#handlers.emit("error", new HyrouteError("refused", text, { reason: "read-only" }));
-  }
+  };
 
   #setSynced(synced: boolean): void {
     if (this.#synced === synced) return;

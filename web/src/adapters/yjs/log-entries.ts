@@ -10,9 +10,6 @@ const entrySize = 1024 * 1024;
 
 export const emptyUpdate: Uint8Array = Uint8Array.of(0, 0);
 
-/** In bytes. A smaller update costs little if it travels twice. */
-export const largeUpdate = 8 << 10;
-
 /** Applies an entry or a snapshot. If that is not possible, it returns why. */
 export function applyItem(doc: Doc, item: RoomLogItem): string | undefined {
   if (item.type === "current") return undefined;
@@ -24,6 +21,11 @@ export function applyItem(doc: Doc, item: RoomLogItem): string | undefined {
   } catch (cause) {
     return `${item.type === "entry" ? "an entry" : "the snapshot"} is no Yjs update (${messageOf(cause)})`;
   }
+}
+
+/** Whether an entry deletes anything. An update ends with its deletions, or with their count if that is 0. */
+export function hasDeletions(update: Uint8Array): boolean {
+  return update.at(-1) !== 0;
 }
 
 /** Whether the loss of this item may be that of the whole document. A gap at the front can stand for the snapshot. */
@@ -79,12 +81,6 @@ export function encodeEntries(doc: Doc, { insertions, deletions, own }: Selectio
   const whole = encode(runs, deletions);
   if (whole.length <= entrySize) return [entryOf(runs, whole)];
   return [...split(runs), entryOf([], encode([], deletions))];
-}
-
-/** Encodes a part of a document as one update, with all the content that it has. */
-export function encodeRanges(doc: Doc, insertions: Range[], deletions: RangeSet): Uint8Array {
-  const runs = runsOf(doc, insertions, () => true);
-  return encode(runs, deletions);
 }
 
 /** The encoded size of insertions that a document has. */

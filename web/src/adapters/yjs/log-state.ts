@@ -4,10 +4,13 @@ import { IdSet } from "./id-set.ts";
 import { Payers, type Share } from "./payers.ts";
 import type { Range } from "./ranges.ts";
 
-const formatVersion = 1;
+const formatVersion = 2;
 
 /** A Yjs client, and then the length of each gap and of the range after it. */
 type EncodedRanges = number[];
+
+/** The index of an entry that deletes something, and when the node stored it, in milliseconds since 1970. */
+export type Deletion = readonly [index: number, time: number];
 
 /** The JSON in a cache (docs/internals/yjs-protocol.md, "Cached copies"). */
 type Encoded = [
@@ -17,6 +20,7 @@ type Encoded = [
   insertions: EncodedRanges[],
   deletions: EncodedRanges[],
   payers: Share[] | null,
+  lastDeletion?: Deletion | null,
 ];
 
 /** What a document's log has up to a position. A copy that has all of it can read on from there. */
@@ -28,17 +32,23 @@ export class LogState {
   readonly ids = new IdSet();
   /** Undefined if it is not known who has stored the content. */
   payers: Payers | undefined = new Payers();
+  /** Unless a snapshot has replaced that entry, the log may still have deleted content. */
+  lastDeletion: Deletion | undefined;
 
   /** Undefined for anything that `encode` has not made. */
   static decode(text: unknown): LogState | undefined {
     try {
-      const [version, position, checkedSnapshot, insertions, deletions, payers]: Encoded = JSON.parse(text as string);
-      if (version !== formatVersion || !(indexOf(position) >= 0)) return undefined;
+      const encoded: Encoded = JSON.parse(text as string);
+      const [version, position, checkedSnapshot, insertions, deletions, payers, lastDeletion] = encoded;
+      if ((version !== 1 && version !== formatVersion) || !(indexOf(position) >= 0)) return undefined;
       const state = new LogState();
       state.position = position;
       state.checkedSnapshot = checkedSnapshot;
       state.ids.add({ insertions: insertions.flatMap(decodeRanges), deletions: deletions.flatMap(decodeRanges) });
       state.payers = payers ? new Payers(payers) : undefined;
+      // In format 1, any entry may have the deletions. stored(0.9.0)
+      const isUnknown = version === 1 && deletions.length > 0;
+      state.lastDeletion = isUnknown ? [indexOf(position), 0] : (lastDeletion ?? undefined);
       return state;
     } catch {
       return undefined;
@@ -65,6 +75,7 @@ export class LogState {
       [...insertions.clients.values()].map(encodeRanges),
       [...deletions.clients.values()].map(encodeRanges),
       this.payers?.all ?? null,
+      this.lastDeletion ?? null,
     ];
     return JSON.stringify(encoded);
   }

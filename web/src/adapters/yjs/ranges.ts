@@ -47,13 +47,6 @@ export class RangeSet {
     const range = list[firstReaching(list, clock)];
     return range && range.start <= clock ? range.end : clock;
   }
-
-  /** The lowest clock of a client from which the set has all clocks below `end`. */
-  startOfRun(client: number, end: number): number {
-    const list = this.clients.get(client) ?? [];
-    const range = list[firstReaching(list, end)];
-    return Math.min(range?.start ?? end, end);
-  }
 }
 
 function firstReaching(list: Range[], clock: number): number {

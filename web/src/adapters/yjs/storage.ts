@@ -1,17 +1,14 @@
 import { type Doc, encodeStateAsUpdate } from "yjs";
-import { deferred, waitAtMost } from "../../base/async.ts";
+import { deferred, type Timer, waitAtMost } from "../../base/async.ts";
 import { slowestRate } from "../../base/backlog.ts";
-import type { HyrouteError } from "../../base/errors.ts";
-import type { Member, Room, RoomLog, RoomLogItem } from "../../index.ts";
-import { AwaitedEntries } from "./awaited-entries.ts";
-import type { CompactorHooks } from "./compactor.ts";
-import type { IdSet } from "./id-set.ts";
-import { encodeRanges, isEssential, largeUpdate } from "./log-entries.ts";
+import { HyrouteError, messageOf } from "../../base/errors.ts";
+import type { Room, RoomLog, RoomLogItem } from "../../index.ts";
+import { collectExceptions } from "./callbacks.ts";
+import { emptyUpdate, isEssential } from "./log-entries.ts";
 import { LogWriter } from "./log-writer.ts";
 import { verifyPreloaded } from "./preloaded.ts";
 import { damaged } from "./snapshot.ts";
-import { StallTimer } from "./stall-timer.ts";
-import type { Unsaved } from "./unsaved.ts";
+import { isCounted, type Unsaved } from "./unsaved.ts";
 
 // An entry that takes longer to come back may have been lost together with the node's data.
 const readBackTime = 5000;
@@ -20,15 +17,13 @@ const readBackTime = 5000;
 const readBackRoundTrips = 16;
 const finalReasons = /^(?:log-damaged|log-deleted|wrong-secret)$/;
 
-export interface StorageHooks extends Pick<CompactorHooks, "rank" | "setCompacting"> {
+export interface StorageHooks {
+  /** The provider has `store`. */
+  readonly stores: boolean;
   /** The content of a new document. Undefined if there is none, or if the document has been loaded before. */
   initialContent(): Promise<Doc> | undefined;
-  /** The document has all that is stored. `found` is false if there is no log. It comes again after `refresh`. */
-  loaded(found: boolean): void;
-  /** Whether another member would store any edit before this one has to. */
-  othersStore(): boolean;
-  /** The node has refused an entry, so the others must not wait for it. */
-  withdrawPromises(): void;
+  /** The document has all that the log has. */
+  synced(): void;
   failed(error: HyrouteError): void;
   /** The stored document cannot be loaded. */
   unusable(error: HyrouteError): void;
@@ -38,7 +33,6 @@ export interface StorageHooks extends Pick<CompactorHooks, "rank" | "setCompacti
 export class Storage {
   /** Undefined until it is open. */
   log: RoomLog | undefined;
-  readonly awaited: AwaitedEntries;
   readonly #room: Room;
   readonly #unsaved: Unsaved;
   readonly #hooks: StorageHooks;
@@ -53,11 +47,10 @@ export class Storage {
   // The size of the log's entries when the last one was read.
   #readBytes = 0;
   #loading = true;
-  // A read has reached the end since the last `suspend`.
-  #following = false;
+  #returnTimer: Timer | undefined;
   #suspended = false;
   #offeredContent = false;
-  #promised = false;
+  #askedToStore = false;
   #leaving = false;
   #halted = false;
 
@@ -65,61 +58,22 @@ export class Storage {
     this.#room = room;
     this.#unsaved = unsaved;
     this.#hooks = hooks;
-    this.awaited = new AwaitedEntries(room, unsaved, hooks.othersStore);
-  }
-
-  /** What the log has. Undefined while the log may have lost some of that. */
-  get stored(): IdSet | undefined {
-    return this.#following && !this.#loading && !this.#halted ? this.#unsaved.stored.ids : undefined;
   }
 
   start(): void {
     this.#opening = this.#open().catch((error) => this.#fail(error));
   }
 
-  /**
-   * Leads to `loaded`, after a return or a gap. Only after `suspend` does that take a new read, which would otherwise
-   * download again what is in flight.
-   */
-  refresh(): void {
+  /** Reads on after `suspend`. The node may have restarted with less than it had confirmed. */
+  resume(): void {
     if (this.#suspended) this.#readAgain();
-    else if (this.stored && this.#caughtUp === this.#begun) this.#reportLoaded();
     this.#suspended = false;
   }
 
-  /** Stops following until `refresh`. On a new socket, both reads would otherwise download what was missed. */
+  /** Stops following until `resume`. On a new socket, both reads would otherwise download what was missed. */
   suspend(): void {
-    this.#following = false;
     this.#suspended = true;
     if (this.#writer && this.#caughtUp === this.#begun) this.#reading.abort();
-  }
-
-  /** A member was lost, or messages were missed. */
-  missed(): void {
-    this.awaited.releaseAll();
-    this.schedule();
-  }
-
-  /** A member no longer promises to store its updates. */
-  release({ id }: Member): void {
-    this.awaited.release(id);
-    this.schedule();
-  }
-
-  /** Whether to promise the others an update's entry. They could not tell a slow entry from a missing one. */
-  promises(update: Uint8Array): boolean {
-    const promises = update.length > largeUpdate && !!this.#writer?.willSave;
-    this.#promised ||= promises;
-    return promises;
-  }
-
-  /** If much is unsaved, as after a time offline, it saves at once, and resolves when that has ended either way. */
-  saveIfLarge(): Promise<void> | undefined {
-    const unsaved = this.#unsaved;
-    if (!unsaved.firstCounted || !this.#writer?.willSave || this.#room.self.readOnly) return undefined;
-    const { insertions, deletions } = unsaved.select(unsaved.needed());
-    if (encodeRanges(unsaved.doc, insertions, deletions).length <= largeUpdate) return undefined;
-    return unsaved.wait().catch(() => undefined);
   }
 
   /** There is more to save, somebody waits for it, or the member's `readOnly` has changed. */
@@ -128,8 +82,8 @@ export class Storage {
   }
 
   async handOver(): Promise<void> {
-    if (this.#reading.signal.aborted) this.refresh();
-    if (!this.#writer && this.#unsaved.firstCounted) await this.#opening;
+    if (this.#reading.signal.aborted) this.resume();
+    if (!this.#writer && this.#unsaved.pending.some(isCounted)) await this.#opening;
     await this.#writer?.handOver();
   }
 
@@ -144,32 +98,25 @@ export class Storage {
     if (this.#unsaved.reader === this) this.#unsaved.reader = undefined;
     this.#reading.abort();
     this.#writer?.halt();
+    clearTimeout(this.#returnTimer);
     this.#progressed();
   }
 
   async #open(): Promise<void> {
-    // Edits travel as broadcasts, which members without storage understand too.
     const log = await this.#room.openLog({ trim: false, deadline: Infinity });
     if (this.#halted || (this.#leaving && this.#unsaved.reader)) return;
     this.#unsaved.reader?.halt();
     this.#unsaved.reader = this;
     this.#unsaved.opened = true;
     this.log = log;
-    this.#writer = new LogWriter(this.#room, log, this.#unsaved, this.awaited, {
+    this.#writer = new LogWriter(this.#room, log, this.#unsaved, {
       readBack: (done) => this.#readBack(done),
       catchUp: () => this.#catchUp(),
-      rank: this.#hooks.rank,
-      setCompacting: this.#hooks.setCompacting,
-      refused: () => this.#withdrawPromises(),
+      refused: () => this.#progressed(),
       failed: (error) => (finalReasons.test(error.reason ?? "") ? this.#fail(error) : this.#hooks.failed(error)),
     });
     if (this.#leaving) this.#writer.stop();
     this.#read();
-  }
-
-  #withdrawPromises(): void {
-    if (this.#promised) this.#hooks.withdrawPromises();
-    this.#promised = false;
   }
 
   #readAgain(): void {
@@ -185,11 +132,13 @@ export class Storage {
   }
 
   async #readBack(done: () => boolean): Promise<void> {
+    if (done()) return;
     const unread = Math.max(0, this.log!.info.entryBytes - this.#readBytes);
     const limit = readBackTime + readBackRoundTrips * this.#room.progress().roundTrip + unread / slowestRate;
-    const timer = new StallTimer(this.#room, limit, () => this.#readAgain());
+    // The entry may be behind a backlog on the socket.
+    const timer = setInterval(() => this.#room.progress().idleFor > limit && this.#readAgain(), limit);
     await this.#readUntil(done);
-    timer.stop();
+    clearInterval(timer);
   }
 
   /** Also ends when a read that begins after this call has reached the end. */
@@ -220,6 +169,7 @@ export class Storage {
 
   #readAnew(): void {
     this.#loading = true;
+    this.#askedToStore = false;
     this.#writer!.pause();
     this.#unsaved.lost(!this.#room.self.readOnly);
     this.#read();
@@ -251,6 +201,10 @@ export class Storage {
       if (item.type !== "current") this.#writer!.sawEntry();
       else if (this.#loading && (await this.#create())) return this.#read();
       else if (!signal.aborted) this.#reachedEnd(number);
+      if (!this.#halted && !this.#loading) {
+        this.#storeIfTemporary();
+        this.#reportSynced();
+      }
       this.#progressed();
     }
   }
@@ -258,14 +212,25 @@ export class Storage {
   #reachedEnd(number: number): void {
     this.#caughtUp = number;
     this.#loading = false;
-    this.#following = true;
     this.#writer!.resume();
     if (this.#wanted > number) this.#read();
-    this.#reportLoaded();
   }
 
-  #reportLoaded(): void {
-    if (!this.#leaving) this.#hooks.loaded(this.log!.info.id !== 0);
+  /** A node that has restarted gets a log that was only in its memory back from the members that return. */
+  #reportSynced(): void {
+    if (this.#leaving) return;
+    const { id, durable } = this.log!.info;
+    const wait = id === 0 && !(durable && this.#hooks.stores) ? this.#room.incompleteFor : 0;
+    clearTimeout(this.#returnTimer);
+    if (wait > 0) this.#returnTimer = setTimeout(() => this.#reportSynced(), wait);
+    else this.#hooks.synced();
+  }
+
+  /** An entry of a member with `store` replaces a temporary log by a stored one, which the members then fill. */
+  #storeIfTemporary(): void {
+    if (!this.log!.temporary || !this.#hooks.stores || this.#askedToStore || this.#room.self.readOnly) return;
+    this.#askedToStore = true;
+    this.log!.append(emptyUpdate).catch((error) => this.#halted || this.#hooks.failed(error));
   }
 
   /** Offers the starting content as the log's first entry, and tells whether it has. The node takes only one offer. */
@@ -289,15 +254,19 @@ export class Storage {
   #apply(items: RoomLogItem[]): void {
     const unsaved = this.#unsaved;
     let [error, fatal]: [HyrouteError | undefined, boolean] = [undefined, false];
-    if (items.some(({ type }) => type !== "current")) {
-      unsaved.apply(items, (item, why) => {
-        error ??= damaged(why, `the log of the room ${this.#room.name}`);
-        fatal ||= isEssential(item, item === items[0] && !unsaved.stored.position);
-      });
-    }
+    const label = `the log of the room ${this.#room.name}`;
+    const unreadable = (item: RoomLogItem, why: string): void => {
+      error ??= damaged(why, label);
+      fatal ||= isEssential(item, item === items[0] && !unsaved.stored.position);
+    };
+    const exceptions = items[0]!.type === "current" ? [] : collectExceptions(() => unsaved.apply(items, unreadable));
     if (error && (fatal || (this.#loading && unsaved.doc.store.clients.size === 0))) throw error;
     unsaved.reached(items.at(-1)!.position);
     if (error) this.#hooks.failed(error);
+    for (const cause of exceptions)
+      this.#hooks.failed(
+        new HyrouteError("unsupported-payload", `applying ${label} threw: ${messageOf(cause)}`, { cause }),
+      );
   }
 
   #fail(error: HyrouteError): void {

@@ -3,16 +3,9 @@ import { type Deferred, deferred } from "../../base/async.ts";
 import type { RoomLogItem } from "../../index.ts";
 import { transactRemotely } from "./callbacks.ts";
 import type { Changes } from "./changes.ts";
-import {
-  type Contents,
-  collectedIn,
-  contentsOfTransaction,
-  contentsOfUpdate,
-  dependenciesOf,
-  holdsBack,
-} from "./contents.ts";
-import { applyItem, type Selection } from "./log-entries.ts";
-import { LogState } from "./log-state.ts";
+import { type Contents, collectedIn, contentsOfTransaction, contentsOfUpdate, holdsBack } from "./contents.ts";
+import { applyItem, hasDeletions, type Selection } from "./log-entries.ts";
+import { indexOf, LogState } from "./log-state.ts";
 import { hasOwnContents, ownContents, preloadedContents } from "./preloaded.ts";
 import { type Clocks, type Range, type RangeSet, raise } from "./ranges.ts";
 
@@ -23,16 +16,14 @@ const maxSeparate = 256;
 export interface Pending extends Contents {
   /** Ascends with time. It is 0 for what a lost log had. */
   readonly serial: number;
-  readonly dependencies: Clocks;
   /** It has changes of this copy, and not only those of other members. */
   readonly own: boolean;
   /** The application has edited the document, and not applied an update. */
   readonly edit: boolean;
   /** The number under which `Changes` counts it, or Infinity. */
-  readonly change: number;
-  readonly time: number;
+  change: number;
   /** Nobody waits for it. */
-  optional: boolean;
+  readonly optional: boolean;
 }
 
 /** Whether it keeps `saved` false. */
@@ -41,8 +32,8 @@ export function isCounted({ change, optional }: Pending): boolean {
 }
 
 /**
- * Tracks what a document has and its log lacks, across all memberships of a provider. That includes the edits of other
- * members: their author may never store them, and without them a later edit cannot be applied.
+ * Tracks what a document has and its log lacks, across all memberships of a provider. After the loss of a log, that
+ * includes the edits of other members, without which a later edit cannot be applied.
  *
  * Only what was read from the log counts as saved, never what the node has confirmed. So the position covers all of it,
  * and the node refuses that position if a backup or a deletion has taken any of it away.
@@ -64,7 +55,6 @@ export class Unsaved {
   readonly #origin: unknown;
   readonly #changes: Changes;
   #pending: Pending[] = [];
-  #firstCounted: Pending | undefined;
   #serial = 0;
   /** Somebody is saving or awaiting the transactions up to this serial number, so their records must not grow. */
   #fixed = 0;
@@ -94,11 +84,6 @@ export class Unsaved {
     return this.#pending;
   }
 
-  /** The oldest transaction that keeps `saved` false. Each edit of any member asks for it, so it is kept at hand. */
-  get firstCounted(): Pending | undefined {
-    return this.#firstCounted;
-  }
-
   /** The serial number of the latest transaction. */
   get serial(): number {
     return this.#serial;
@@ -123,27 +108,6 @@ export class Unsaved {
   reject(error: unknown): void {
     for (const saved of this.#waiting.values()) saved.reject(error);
     this.#waiting.clear();
-  }
-
-  /** Stops waiting for the edits of other members up to a serial number, which this one has no room to store. */
-  leaveToAuthors(serial: number): void {
-    for (const pending of this.#pending) pending.optional ||= !pending.own && pending.serial <= serial;
-    this.#firstCounted = this.#pending.find(isCounted);
-    this.#announce();
-  }
-
-  /** The `wanted` changes, by default those of this copy, and those on which they build. */
-  needed(wanted = ({ own }: Pending): boolean => own): Pending[] {
-    const clocks: Clocks = new Map();
-    const needed: Pending[] = [];
-    for (const pending of [...this.#pending].reverse()) {
-      const { insertions, dependencies } = pending;
-      const isBasis = insertions.some(({ client, start }) => start < (clocks.get(client) ?? 0));
-      if (!isBasis && !wanted(pending)) continue;
-      needed.push(pending);
-      for (const [client, clock] of dependencies) raise(clocks, client, clock);
-    }
-    return needed;
   }
 
   /** What the log lacks of some transactions. */
@@ -180,6 +144,8 @@ export class Unsaved {
         if (why || !("value" in item)) continue;
         updates.push(item.value);
         stored.payers?.addItemLater(item);
+        if (item.type === "entry" && hasDeletions(item.value))
+          stored.lastDeletion = [indexOf(item.position), item.time!];
       }
     };
     transactRemotely(doc, this.#origin, applyAll);
@@ -194,16 +160,8 @@ export class Unsaved {
     this.stored.position = position;
     this.#unconfirmed = false;
     this.advanced?.();
-    // By client, the first clock that a reader of the log could not apply.
-    const missing: Clocks = new Map();
-    this.#pending = this.#pending.filter((pending) => {
-      const { insertions, dependencies } = pending;
-      const hasBasis = [...dependencies].every(([client, end]) => end <= (missing.get(client) ?? end));
-      if (hasBasis && this.stored.ids.has(pending)) return false;
-      for (const { client, start } of insertions) missing.set(client, Math.min(start, missing.get(client) ?? start));
-      return true;
-    });
-    this.#firstCounted = this.#pending.find(isCounted);
+    if (this.#pending.length === 0) return;
+    this.#pending = this.#pending.filter((pending) => !this.stored.ids.has(pending));
     this.#announce();
   }
 
@@ -223,10 +181,7 @@ export class Unsaved {
     if (wasUnconfirmed || insertions.length + deletions.length === 0) return;
     const own = this.#changed;
     const change = writes || own ? this.#changes.add() : Infinity;
-    const fixed = { serial: 0, edit: false, optional: false, time: performance.now() };
-    const dependencies = dependenciesOf(this.doc, insertions);
-    this.#pending.unshift({ ...fixed, insertions, deletions, dependencies, own, change });
-    this.#firstCounted = this.#pending.find(isCounted);
+    this.#pending.unshift({ serial: 0, edit: false, optional: false, insertions, deletions, own, change });
   }
 
   stop(): void {
@@ -242,7 +197,7 @@ export class Unsaved {
       return;
     }
     const own = this.#changes.counts(transaction);
-    // Yjs's clean-up is no member's edit, so a read-only member would wait for it in vain.
+    // Yjs's clean-up is no member's edit, so nobody waits for it.
     this.#push(contents, { own, edit: own && transaction.local, optional: !own && origin !== this.#origin });
     this.reader?.schedule();
   };
@@ -251,20 +206,18 @@ export class Unsaved {
     { insertions, deletions }: Contents,
     { own, edit, optional }: Pick<Pending, "own" | "edit" | "optional">,
   ): void {
-    const time = performance.now();
-    const dependencies = dependenciesOf(this.doc, insertions);
     const change = own ? this.#changes.last : Infinity;
     const serial = ++this.#serial;
-    const pending = { insertions, deletions, own, edit, optional, serial, dependencies, change, time };
+    const pending = { insertions, deletions, own, edit, optional, serial, change };
     const previous = this.#pending.at(-1)!;
-    if (edit && this.#pending.length >= maxSeparate && previous.edit && previous.serial > this.#fixed) {
-      extend(previous, pending);
-    } else {
-      this.#pending.push(pending);
-      if (isCounted(pending)) this.#firstCounted ??= pending;
-    }
-    if (deletions.length > 0) this.deletedAt = time;
+    const shares = edit && this.#pending.length >= maxSeparate && previous.edit && previous.serial > this.#fixed;
+    if (shares) extend(previous, pending);
+    else this.#pending.push(pending);
+    if (deletions.length > 0) this.deletedAt = performance.now();
     if (!own) return;
+    // The change may build on what a lost log had.
+    if (!this.#changed)
+      for (const lost of this.#pending) if (lost.serial === 0) lost.change = Math.min(lost.change, change);
     this.#changed = true;
     for (const { client, end } of insertions) raise(this.own, client, end);
   }
@@ -281,10 +234,9 @@ export class Unsaved {
 }
 
 /** Adds a later transaction to a record. Typing then adds no range, because it continues the previous one. */
-function extend(record: Pending, { insertions, deletions, dependencies }: Pending): void {
+function extend(record: Pending, { insertions, deletions }: Pending): void {
   for (const range of insertions) append(record.insertions, range);
   for (const range of deletions) append(record.deletions, range);
-  for (const [client, clock] of dependencies) raise(record.dependencies, client, clock);
 }
 
 function append(ranges: Range[], range: Range): void {

@@ -37,7 +37,7 @@ export function resourceOf(membership: Membership, settings: Settings): Resource
   };
 }
 
-// A timeout promises that the others notice an interruption. A member that greets the others shares state with each.
-function canContinue({ timeout, greets }: Settings): boolean {
-  return !timeout && !greets;
+// A timeout promises that the others notice an interruption. A provider's document is not saved.
+function canContinue({ timeout, provider }: Settings): boolean {
+  return !timeout && !provider;
 }

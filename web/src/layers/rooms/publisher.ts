@@ -29,8 +29,6 @@ const resolved = Promise.resolve();
 
 export interface PublisherSettings {
   readonly directLimit: number;
-  /** The application sends to each member that it meets, which sets up the direct connection. */
-  readonly greets: boolean;
 }
 
 export type SavedPublisher = [log: SavedLog, unreported: Recipient[], terms: Terms];
@@ -74,8 +72,6 @@ export class Publisher {
   #windowOpen: Deferred<void> | undefined;
   // Callers of `settled`, by the last batch that they wait for.
   readonly #settling = new Map<number, Deferred<void>>();
-  // Callers of `uploaded`, with the recipient and the last batch that they wait for.
-  readonly #uploading = new Map<() => void, { to: number; last: number }>();
   #acknowledged = 0;
   // Ends the wait of `confirm` if that is over.
   #checkConfirmed: (() => void) | undefined;
@@ -97,11 +93,6 @@ export class Publisher {
   /** How many messages some recipient may lack. */
   get pending(): number {
     return this.#log.messages;
-  }
-
-  /** How many messages no recipient is known to have. */
-  get unreached(): number {
-    return this.#log.unreachedMessages;
   }
 
   /** The number of the latest batch, unless senders are waiting with more. */
@@ -185,8 +176,7 @@ export class Publisher {
   reroute(): void {
     if (this.#suspended) return;
     const { peers, number: sender } = this.#roster;
-    const { directLimit, greets } = this.#settings;
-    const hasLinks = peers.size < directLimit && !this.#terms.readOnly && !this.#terms.viaNode;
+    const hasLinks = peers.size < this.#settings.directLimit && !this.#terms.readOnly && !this.#terms.viaNode;
     this.direct = hasLinks && !this.#relayed;
     const targets = new Set(hasLinks ? peers.keys() : []);
     if (this.#leaving || !this.direct) targets.add(node);
@@ -207,7 +197,7 @@ export class Publisher {
         expired: () => id && this.#hooks.silent(id),
       });
       this.#links.set(target, link);
-      if (id && !this.#rate && !greets) link.greet();
+      if (id && !this.#rate) link.greet();
     }
     this.#log.forget((to) => to !== 0 && !peers.has(to));
     this.#schedule();
@@ -242,12 +232,6 @@ export class Publisher {
     if (this.#stopped) done.reject(this.#stopped);
     else this.#schedule();
     return done.promise;
-  }
-
-  /** Resolves when the batches so far have crossed the link that takes them to a member, or that link is gone. */
-  uploaded(to: number): Promise<void> {
-    this.#schedule();
-    return new Promise((resolve) => this.#uploading.set(resolve, { to, last: this.#log.last }));
   }
 
   /**
@@ -300,7 +284,6 @@ export class Publisher {
     this.#log.drop(this.#log.last);
     this.#windowOpen?.reject(error);
     this.#checkConfirmed?.();
-    this.#announceUploads();
     for (const done of this.#settling.values()) done.reject(error);
   }
 
@@ -330,15 +313,6 @@ export class Publisher {
       this.#log.due = Math.max(this.#log.due, last);
       this.#schedule();
     });
-  }
-
-  #announceUploads(): void {
-    for (const [resolve, { to, last }] of this.#uploading) {
-      const link = this.#links.get(this.direct ? to : node);
-      if (link && link.settled < last) continue;
-      this.#uploading.delete(resolve);
-      resolve();
-    }
   }
 
   #unlink(target: number): void {
@@ -371,7 +345,6 @@ export class Publisher {
     }
     if (this.direct && settled > log.dropped) log.drop(settled);
     this.#checkConfirmed?.();
-    this.#announceUploads();
     const withNode = (this.#leaving && this.#links.get(node)?.settled) || 0;
     const delivered = log.empty ? log.last : Math.max(log.dropped, withNode);
     for (const [last, done] of this.#settling) {

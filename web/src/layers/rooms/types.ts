@@ -43,12 +43,16 @@ export interface JoinOptions<State = unknown> {
   signal?: AbortSignal;
   /** Has no deadline, and also waits for downloads, the node's limits and the runtime's name. @internal */
   persist?: boolean;
-  /** Has its messages acknowledged at once, because somebody waits for `settled`. @internal */
-  prompt?: boolean;
-  /** The caller sends to each member that it meets, so the room needs no empty packet to connect them. @internal */
-  greets?: boolean;
-  /** The caller opens the log at once, without `live`, and reads it after this position. @internal */
-  reads?: { after: string | undefined } | undefined;
+  /** For a Yjs provider, which opens the log at once. @internal */
+  provider?: ProviderTerms | undefined;
+}
+
+/** How a Yjs provider uses its room. @internal */
+export interface ProviderTerms {
+  /** The position after which it reads the log. */
+  readonly after: string | undefined;
+  /** It wants only a log that stays in the node's memory, and ends with the room. */
+  readonly temporary: boolean;
 }
 
 /** A member of a room. A change of state makes a new object, so compare members by `id`. */
@@ -144,13 +148,10 @@ export interface Room<State = unknown, Value = Untyped, Entry = Untyped> {
   beforeLeave: (() => Promise<void>) | undefined;
   /** Resolves when the messages so far are with their recipients or, on leaving, with the node. @internal */
   settled(): Promise<void>;
-  /** Resolves when the messages so far for a member's ID are with it, or with the node on their way. @internal */
-  uploaded(to: string): Promise<void>;
-  /**
-   * The socket's progress, as in `Port`. `idleFor` is the time since it last moved part of a backlog. `unreached`
-   * counts the messages that no member is known to have. @internal
-   */
-  progress(): Readonly<Record<"idleFor" | "roundTrip" | "packetSize" | "unreached", number>>;
+  /** Called when the member has joined again, at a service that may have forgotten it. @internal */
+  afterRejoin: (() => void) | undefined;
+  /** The socket's progress, as in `Port`. `idleFor` is the time since it last moved part of a backlog. @internal */
+  progress(): Readonly<Record<"idleFor" | "roundTrip" | "packetSize", number>>;
   /**
    * Resolves when the member list is `complete`. It has no deadline.
    *

@@ -15,9 +15,8 @@ export class FirstRead {
   readonly #withdrawal = new AbortController();
   #reply: Promise<Incoming | undefined> | undefined;
 
-  constructor(port: Port, name: string, membership: Membership, reads: JoinOptions["reads"]) {
-    const { roster, secret } = membership;
-    const service = new LogService(port, roster.self.id, name, secret?.check, () => undefined);
+  constructor(port: Port, membership: Membership, reads: JoinOptions["provider"]) {
+    const service = new LogService(port, membership.roster.self.id, membership.logTarget);
     this.#membership = membership;
     this.request = reads && readRequest((reads.after && Cursor.parse(reads.after)) || new Cursor(), false);
     const posted = service.post(this.request ?? { do: "info" }, new Uint8Array(), { signal: this.#withdrawal.signal });

@@ -1,7 +1,7 @@
 import type { Bytes } from "../../../base/bytes.ts";
 import { decode } from "../event-queue.ts";
 import { Reader } from "../wire.ts";
-import { type Answer, entryId, readAnswer } from "./wire.ts";
+import { type Answer, entryId, readAnswer, shortAppend } from "./wire.ts";
 
 /** The fields of the request of `LogService.postLast`. */
 interface LastAppend extends Answer {
@@ -18,6 +18,7 @@ export function restoredAppends<Saved extends { to: string; value: unknown }>(sa
   const byId = new Map<string, Saved>();
   for (const message of saved) {
     if (!message.to.endsWith("/destinations/room-logs") || !message.value) continue;
+    if ((message.value as Bytes)[0] === shortAppend) continue;
     const { unloading, room, check, writer, first, payload } = readAnswer(message.value as Bytes) as LastAppend;
     const reader = new Reader(payload);
     for (let number = first; unloading && reader.more; number++) {

@@ -41,6 +41,6 @@ export class Sharing {
   }
 }
 
-export function sizeOf({ entries }: Batch): number {
+export function sizeOf({ entries }: Pick<Batch, "entries">): number {
   return entries.reduce((sum, entry) => sum + entry.length, 0);
 }
