@@ -22,7 +22,7 @@ const pauseAfterFailure = 30_000;
 // Deleted content is removed when no entry has come for the first time, and from a small document after the second.
 const editingPause = 2000;
 const longestDirty = 6000;
-// What that may cost a link, in bytes per millisecond. A member that leaves removes it anyway up to this size.
+// What that may cost a link, in bytes per millisecond. Up to this size, its author removes it anyway on leaving.
 const cleaningRate = 2;
 const maxCleanedOnLeaving = 256 << 10;
 
@@ -87,7 +87,8 @@ export class Compactor {
     await this.#running;
     if (this.#turns.rank > 0 || !(this.#hasGrown || this.#isDirty)) return;
     this.#measure();
-    const mayClean = this.#size <= maxCleanedOnLeaving || performance.now() >= this.#affordableAt;
+    const hasDeleted = this.#unsaved.deletedAt > this.#compactedAt;
+    const mayClean = (hasDeleted && this.#size <= maxCleanedOnLeaving) || performance.now() >= this.#affordableAt;
     const isDue = (): boolean => this.#outgrown(onLeaving) || (this.#isDirty && mayClean);
     if (isDue()) await this.#compact(isDue);
   }
