@@ -34,7 +34,9 @@ func TestEveryCrashKeepsEachMessageOnce(t *testing.T) {
 				c.Grant(2)
 				(<-got).Reject()
 				_, refused := f.Requeue(queueAt("dead"), RequeueOptions{})
-				move := Batch{Sends: []*Message{textTo(queueAt(token), token)}, Settlements: []Settlement{{<-got, Accepted}}}
+				move := Batch{
+					Sends: []*Message{textTo(queueAt(token), token)}, Settlements: []Settlement{{<-got, Accepted}},
+				}
 				if err := CommitWait(f, move); err != nil || refused != nil {
 					t.Error(err, refused)
 				}
@@ -64,7 +66,8 @@ func TestDeadLetterKeepsEveryFieldAndItsOrigin(t *testing.T) {
 		Expires: time.UnixMilli(1 << 50), Headers: []Header{{"k", "1"}}, Types: []PropertyType{IntProperty},
 		TraceState: "k=v",
 	}
-	unstored := []string{"failure", "Bulk", "arrival", "Repeated", "LastWill"} // a send sets them, or a delivery stores them
+	// A send sets these, or a delivery stores them.
+	unstored := []string{"failure", "Bulk", "arrival", "Repeated", "LastWill"}
 	for field, value := range reflect.ValueOf(*m).Fields() {
 		if value.IsZero() && !slices.Contains(unstored, field.Name) {
 			t.Errorf("Message.%s is not covered: store it, or list it here", field.Name)

@@ -27,7 +27,8 @@ func (match *topicMatch) markGuaranteed(m *Message) {
 		if match.settings == nil {
 			t.queue.mu.Lock()
 		}
-		t.guaranteed = !m.LastWill && !mayBeLost(m, t.matched) && t.queue.capacity.policy(match.settings) != DropWhenFull
+		t.guaranteed = !m.LastWill && !mayBeLost(m, t.matched) &&
+			t.queue.capacity.policy(match.settings) != DropWhenFull
 		if match.settings == nil {
 			t.queue.mu.Unlock()
 		}
