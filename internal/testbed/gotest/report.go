@@ -24,7 +24,7 @@ type event struct {
 	Elapsed        float64
 }
 
-// report prints what plain `go test` would, and remembers each test's result.
+// report prints what plain `go test` would, and remembers each test's result. A verbose one prints all output first.
 type report struct {
 	out     io.Writer
 	log     *json.Encoder
@@ -63,12 +63,15 @@ func (r *report) add(e event) error {
 	if strings.HasSuffix(e.Output, tier.NeedsIntegration+"\n") {
 		r.integration[e.Package] = append(r.integration[e.Package], e.Test)
 	}
+	if r.verbose || e.Action == "build-output" {
+		fmt.Fprint(r.out, e.Output)
+	}
 	switch {
 	case e.Action == "pass" || e.Action == "skip" || e.Action == "fail":
 		r.end(e)
-	case r.verbose || e.Action == "build-output":
-		fmt.Fprint(r.out, e.Output)
-	case !strings.HasPrefix(e.Output, "=== "):
+	case strings.HasPrefix(strings.TrimSpace(e.Output), "--- FAIL: "+e.Test+" ("):
+		r.output[e.id] = slices.Insert(r.output[e.id], 0, e.Output) // .ci/failures expects the name before the errors
+	case e.Action == "output" && !strings.HasPrefix(e.Output, "=== "):
 		r.output[e.id] = append(r.output[e.id], e.Output)
 	}
 	return r.log.Encode(e)
