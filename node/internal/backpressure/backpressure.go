@@ -40,6 +40,15 @@ func Passing(err error) bool {
 	return errors.Is(err, broker.ErrFull) || errors.Is(err, budget.ErrExceeded) || errors.Is(err, ErrPeerBusy)
 }
 
+// PassingReason is Passing for the reason code in a peer node's answer.
+func PassingReason(reason string) bool {
+	switch reason {
+	case "queue-full", "rate-limit", "memory-limit", "disk-full", "too-many-requests":
+		return true
+	}
+	return false
+}
+
 // Oversized reports whether err refuses a message that no budget of this size would take, which is final. A message
 // takes its size twice while it is read and stored, and the budget refuses large holders long before it is full.
 func Oversized(err error, size int, memory *budget.Budget) bool {
