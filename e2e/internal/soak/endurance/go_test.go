@@ -187,12 +187,12 @@ func (s site) endure(t *testing.T, module []byte) {
 	w.awaitRetention()
 	old := takeSample()
 	// On a busy machine the clean-up can be late. A leak stays however long the test waits.
-	for deadline := time.Now().Add(timeouts.Short); old.exceeds(young) && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(timeouts.Short); old.exceeds(young, s.nodes) && time.Now().Before(deadline); {
 		time.Sleep(2 * time.Second)
 		old = takeSample()
 	}
 	t.Logf("after %d rounds: %v; after %d: %v", s.rounds(), young, 10*s.rounds(), old)
-	if old.exceeds(young) {
+	if old.exceeds(young, s.nodes) {
 		t.Error("the memory or the number of goroutines has grown")
 	}
 	if t.Failed() || tier.IsLong() || *firstRounds > 0 {

@@ -14,8 +14,13 @@ import (
 const (
 	profileRate     = 16 << 10 // bytes between the samples of the heap profile
 	spareBytes      = 2_000_000
-	spareGoroutines = 20 // for periodic tasks that happen to be running
+	sparePerMember  = 1_000_000 // for the caches of each further node, which include those of its NATS server
+	spareGoroutines = 20        // for periodic tasks that happen to be running
 )
+
+// writeBuffers is where NATS allocates up to 8 MB for each stream that is being written. It frees them about when the
+// samples are taken, so they are not counted. They are large enough that the profile has them all.
+const writeBuffers = "server.getMsgBlockBuf:"
 
 // A sample is what the process holds at one moment.
 type sample struct {
@@ -30,15 +35,24 @@ func takeSample() sample {
 	}
 	var stats runtime.MemStats
 	runtime.ReadMemStats(&stats)
-	return sample{int(stats.HeapAlloc), runtime.NumGoroutine(), heapProfile(), goroutineProfile()}
+	bytesAt := heapProfile()
+	bytes := int(stats.HeapAlloc)
+	for place, size := range bytesAt {
+		if strings.Contains(place, writeBuffers) {
+			bytes -= size
+			delete(bytesAt, place)
+		}
+	}
+	return sample{bytes, runtime.NumGoroutine(), bytesAt, goroutineProfile()}
 }
 
 func (s sample) String() string {
 	return fmt.Sprintf("%.2f MB in %d goroutines", float64(s.bytes)/1e6, s.goroutines)
 }
 
-func (s sample) exceeds(young sample) bool {
-	return s.bytes > young.bytes+max(young.bytes/10, spareBytes) || s.goroutines > young.goroutines+spareGoroutines
+func (s sample) exceeds(young sample, nodes int) bool {
+	spare := spareBytes + (nodes-1)*sparePerMember
+	return s.bytes > young.bytes+max(young.bytes/10, spare) || s.goroutines > young.goroutines+spareGoroutines
 }
 
 func (s sample) growthSince(young sample) string {

@@ -88,9 +88,11 @@ func (w *world) checkWork(t *testing.T, young []work) {
 		}
 	}
 	for i, f := range w.features {
-		t.Logf("%-18s %v, then %v", f.name, young[i], old[i])
 		if !w.isNear(old[i], young[i]) {
-			t.Errorf("a round of %s costs over %v times as much as at first", f.name, maxWorkRatio)
+			t.Errorf("a round of %s cost %v, and now over %v times as much: %v", f.name, young[i], maxWorkRatio, old[i])
 		}
+	}
+	for i, f := range w.features {
+		t.Logf("%-18s %v, then %v", f.name, young[i], old[i])
 	}
 }

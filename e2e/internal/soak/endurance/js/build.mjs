@@ -59,6 +59,18 @@ function shrunkSource(file) {
   return source;
 }
 
+// An export for meter.mjs.
+const liveBytes = `//go:build wasip1
+package main
+import "runtime"
+//go:wasmexport live_bytes
+func liveBytes() int32 {
+  var stats runtime.MemStats
+  runtime.GC()
+  runtime.ReadMemStats(&stats)
+  return int32(stats.HeapAlloc)
+}`;
+
 /** Writes hyroute.wasm and the command into a folder. @param {string} folder */
 export function buildPrograms(folder) {
   runGo(["run", "./wasm/build", join(folder, "hyroute.wasm")], "runtime/", folder);
@@ -67,7 +79,9 @@ export function buildPrograms(folder) {
 
 /** @param {string[]} command @param {string} prefix of the files to shrink @param {string} folder for their copies */
 function runGo(command, prefix, folder) {
-  const copies = {};
+  const meter = join(folder, "meter.go");
+  writeFileSync(meter, liveBytes);
+  const copies = { [join(tree, "wasm/meter.go")]: meter };
   for (const file of Object.keys(bounds).filter((name) => name.startsWith(prefix))) {
     if (tree !== root && !existsSync(join(tree, file))) continue;
     const copy = join(folder, file.replaceAll("/", "-"));

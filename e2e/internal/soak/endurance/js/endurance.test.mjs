@@ -65,11 +65,19 @@ function workPerRound(before, after) {
 /**
  * Describes the counts that have grown beyond their limit.
  * @param {import("./meter.mjs").Counts} early @param {import("./meter.mjs").Counts} late
- * @param {(early: number) => number} limit @returns {string[]}
+ * @param {(early: number, name: string) => number} limit @returns {string[]}
  */
 function excesses(early, late, limit) {
-  const names = Object.keys(late).filter((name) => !(late[name] <= limit(early[name] ?? 0)));
+  const names = Object.keys(late).filter((name) => !(late[name] <= limit(early[name] ?? 0, name)));
   return names.map((name) => `${name} grew from ${early[name]} to ${late[name]}`);
+}
+
+/**
+ * The module's size is a high-water mark, which garbage alone raises by about 2 MB. What the core keeps is in `core`.
+ * @param {number} bytes @param {string} name @returns {number}
+ */
+function memoryLimit(bytes, name) {
+  return bytes + Math.max(bytes / 10, name === "module" ? 4e6 : 2e6);
 }
 
 describe("a long-lived client is as good as new", { concurrency: 4, timeout: 600_000 * scale }, () => {
@@ -90,7 +98,7 @@ describe("a long-lived client is as good as new", { concurrency: 4, timeout: 600
       t.diagnostic(`bytes: ${JSON.stringify(first.memory)}, then ${JSON.stringify(last.memory)}`);
       t.diagnostic(`a round: ${JSON.stringify(earlyWork)}, then ${JSON.stringify(lateWork)}`);
       const faults = [
-        ...excesses(first.memory, last.memory, (bytes) => bytes + Math.max(bytes / 10, 2e6)),
+        ...excesses(first.memory, last.memory, memoryLimit),
         ...excesses(earlyWork, lateWork, (count) => 1.3 * count),
         // A table that gains an entry in each round would take far more rounds to show in the heap.
         ...excesses(first.entries, last.entries, (count) => count + 6 * firstRounds),

@@ -86,5 +86,6 @@ export async function sample() {
     else tables.delete(reference);
   }
   await collectGarbage();
-  return { work: { ...work }, entries, memory: { module: core.memory.buffer.byteLength, snapshot: core.snapshot() } };
+  const memory = { module: core.memory.buffer.byteLength, core: core.live_bytes(), snapshot: core.snapshot() };
+  return { work: { ...work }, entries, memory };
 }
