@@ -29,7 +29,7 @@ func (a remoteAddr) String() string { return string(a) }
 func newConn(s *stream, r request) net.Conn {
 	input, feed := net.Pipe()
 	go func() {
-		defer feed.Close()
+		defer closePipe(input, feed)
 		for b, ok := s.read(); ok; b, ok = s.read() {
 			if _, err := feed.Write(b.bytes); err != nil {
 				return
@@ -41,6 +41,13 @@ func newConn(s *stream, r request) net.Conn {
 		return framedConn{c}
 	}
 	return c
+}
+
+// closePipe closes one end of a pipe. The timer of a read deadline would keep the pipe in memory until it is due, and
+// cannot be stopped once either end is closed.
+func closePipe(input, end net.Conn) error {
+	_ = input.SetReadDeadline(time.Time{}) // fails if the pipe is closed already
+	return end.Close()
 }
 
 func (c *conn) RemoteAddr() net.Addr { return c.remote }
@@ -58,7 +65,7 @@ func (c *conn) Write(b []byte) (int, error) {
 
 func (c *conn) Close() error {
 	c.stream.close()
-	return c.Conn.Close()
+	return closePipe(c.Conn, c.Conn)
 }
 
 // SetReadDeadline succeeds after the client's last byte, as on a socket and unlike on a pipe.

@@ -7,9 +7,13 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"reflect"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/budget"
@@ -107,6 +111,29 @@ func TestSilentNodeLosesItsConnections(t *testing.T) {
 	f.conn.Close()
 	if _, err := owner.Read(make([]byte, 1)); err != io.EOF {
 		t.Errorf("got %v, want EOF", err)
+	}
+}
+
+func TestAReadDeadlineDoesNotKeepAClosedConnection(t *testing.T) {
+	const count = 400
+	f := start(t, time.Hour)
+	var pipes []weak.Pointer[byte]
+	for i := range count {
+		client, owner := f.pipe()
+		owner.SetReadDeadline(time.Now().Add(time.Hour))
+		pipes = append(pipes, weak.Make((*byte)(reflect.ValueOf(owner.(*conn).Conn).UnsafePointer())))
+		if i%2 == 0 {
+			client.Close()
+			must(io.ReadAll(owner))
+		}
+		owner.Close()
+	}
+	// Go frees stopped timers in batches, so a few may stay.
+	for deadline := time.Now().Add(timeouts.Short); len(pipes) > count/4; runtime.GC() {
+		if time.Now().After(deadline) {
+			t.Fatalf("%d of %d closed connections are still in memory", len(pipes), count)
+		}
+		pipes = slices.DeleteFunc(pipes, func(p weak.Pointer[byte]) bool { return p.Value() == nil })
 	}
 }
 
