@@ -30,7 +30,6 @@ const bounds = {
   "runtime/session/server.go": { serverPeerSessions: 14 },
   "web/src/api/stalls.ts": { maxGonePeers: few },
   "web/src/base/address.ts": { maxLately: few },
-  "web/src/adapters/yjs/document-sync.ts": { maxLost: few },
   "web/src/cloudflare/socket-state.ts": { maxDepartures: 2 * few },
   "web/src/core/machine.ts": { minJournal: 4096 * few },
   "web/src/core/packed.ts": { maxHandles: 4 * few },
