@@ -63,6 +63,7 @@ const scripts = {
   node: "node/index.ts",
   react: "adapters/react/index.ts",
   yjs: "adapters/yjs/index.ts",
+  "yjs-preload": "adapters/yjs-preload/index.ts",
   "yjs-react": "adapters/yjs-react/index.ts",
 };
 
@@ -76,6 +77,7 @@ const nodeScripts = {
   "node-node": scripts.node,
   "react-node": scripts.react,
   "yjs-node": scripts.yjs,
+  "yjs-preload-node": scripts["yjs-preload"],
   "yjs-react-node": scripts["yjs-react"],
 };
 
@@ -84,6 +86,7 @@ const reactNativeScripts = {
   hyroute: "react-native.ts",
   react: scripts.react,
   yjs: scripts.yjs,
+  "yjs-preload": scripts["yjs-preload"],
   "yjs-react": scripts["yjs-react"],
 };
 
@@ -100,7 +103,8 @@ function importOthers(name) {
   const others = Object.fromEntries(siblings.map(([script, source]) => [source, `./${script}.js`]));
   others["node/copies.js"] = "./server/copies.js";
   others["index.ts"] = isMain ? undefined : main;
-  others["base/hyroute-error.ts"] = isMain ? undefined : main;
+  // The script that preloads a document runs before the client has arrived.
+  others["base/hyroute-error.ts"] = isMain || name.startsWith("yjs-preload") ? undefined : main;
   const renamed = `export { _StoredSession as StoredSession } from "${main}";`;
   return {
     name: "import-others",

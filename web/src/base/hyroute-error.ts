@@ -1,4 +1,4 @@
-// In a file of its own, because every script of the package takes this class from hyroute.js.
+// In a file of its own, because the scripts of the package take this class from hyroute.js.
 
 /** The cause of an error (docs/errors.md). */
 export type Code =
@@ -56,6 +56,15 @@ export class HyrouteError extends Error {
   static {
     // Node.js prints the name of an error's class, which minifying has changed.
     Object.defineProperty(HyrouteError, "name", { value: "HyrouteError" });
+    // hyroute/yjs/preload runs before hyroute.js has arrived, so it has a copy of this class. Its errors count too.
+    const brand = Symbol.for("hyroute.error");
+    Object.defineProperty(HyrouteError.prototype, brand, { value: true });
+    Object.defineProperty(HyrouteError, Symbol.hasInstance, {
+      value(this: unknown, error: unknown): boolean {
+        if (this === HyrouteError) return brand in Object(error);
+        return Function.prototype[Symbol.hasInstance].call(this, error);
+      },
+    });
   }
 
   /** Always "HyrouteError". */

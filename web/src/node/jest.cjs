@@ -15,4 +15,5 @@ jest.doMock("hyroute", () => require("./main.ts"));
 jest.doMock("hyroute/node", () => require("./index.ts"));
 jest.doMock("hyroute/react", () => require("../adapters/react/index.ts"));
 jest.doMock("hyroute/yjs", () => require("../adapters/yjs/index.ts"));
+jest.doMock("hyroute/yjs/preload", () => require("../adapters/yjs-preload/index.ts"));
 jest.doMock("hyroute/yjs/react", () => require("../adapters/yjs-react/index.ts"));

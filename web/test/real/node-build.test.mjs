@@ -36,7 +36,7 @@ test("runtimes that start together share one instance of the module", () => {
 test("no entry point gives Node.js minified code, or a second copy of the client", () => {
   const entries = Object.values(JSON.parse(read("package.json")).exports);
   const scripts = entries.map((entry) => entry.node ?? entry.default).filter((path) => /\.c?js$/.test(path));
-  assert.equal(scripts.length, 7);
+  assert.equal(scripts.length, 8);
   for (const path of scripts) {
     const code = read(path);
     assert.ok(code.length / code.split("\n").length < 80, path);

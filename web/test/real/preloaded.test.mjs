@@ -205,7 +205,8 @@ test("a wrong use of preloaded content names its cause", async () => {
   const preloaded = { code: "refused", reason: "forbidden" };
   assert.match(renderHook(() => useRoomLog(undefined, { preloaded })).error.message, /preloaded must.*forbidden/);
   assert.match(renderHook(() => useYjs(undefined, "a", { store: true, preloaded })).error.message, /forbidden/);
-  assert.match(renderHook(() => useYjs(undefined, "a", { preloaded: { items: [] } })).error.message, /store: true/);
+  const unstored = { store: false, preloaded: { items: [] } };
+  assert.match(renderHook(() => useYjs(undefined, "a", unstored)).error.message, /store: false/);
   await store("text");
   const doc = await storedDocument();
   assert.throws(() => preloadDocument(doc, { items: [] }), /empty document/);

@@ -25,7 +25,7 @@ async function importNatively(name: string): Promise<Record<string, CallableFunc
   return module.exports;
 }
 
-for (const name of ["hyroute", "hyroute/react", "hyroute/yjs", "hyroute/yjs/react"]) {
+for (const name of ["hyroute", "hyroute/react", "hyroute/yjs", "hyroute/yjs/preload", "hyroute/yjs/react"]) {
   test(`${name} has the same exports in React Native`, async () => {
     const publicNames = (exports: object): string[] => Object.keys(exports).filter((key) => !key.startsWith("_"));
     assert.deepEqual(publicNames(await importNatively(name)).sort(), publicNames(await import(name)));

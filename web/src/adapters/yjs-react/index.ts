@@ -19,8 +19,8 @@ export interface UseYjsOptions extends ProviderOptions {
   /** The document to share. By default the hook makes one for each name. */
   doc?: Doc | undefined;
   /**
-   * With `store`: what a server has read with `GET logs/NAME.yjs`. The document has it from the first render on. If the
-   * log has been deleted since, the hook returns a new document.
+   * The result of `preload`, or what a server has read with `GET logs/NAME.yjs`. The document has it from the first
+   * render on. If the log has been deleted since, the hook returns a new document.
    */
   preloaded?: LogPage | null | undefined;
 }
@@ -62,7 +62,7 @@ const shared = new WeakSet<Doc>();
  *
  * export function Notes() {
  *   const { runtime } = useRuntime("localhost:8080");
- *   const { doc, synced, error } = useYjs(runtime, "notes", { store: true });
+ *   const { doc, synced, error } = useYjs(runtime, "notes");
  *   if (error) return <p>{error.message}</p>;
  *   return <button disabled={!synced} onClick={() => doc.getArray("notes").push(["new"])}>Add</button>;
  * }
@@ -71,9 +71,9 @@ const shared = new WeakSet<Doc>();
 export function useYjs(
   runtime: Runtime | null | undefined,
   name: string | null | undefined,
-  { doc: given, awareness, cache, preloaded, ...options }: UseYjsOptions = {},
+  { doc: given, awareness, cache, preloaded, store = true, ...options }: UseYjsOptions = {},
 ): UseYjsResult {
-  const shown = useDocument(name, { given: given ?? awareness?.doc, preloaded, store: options.store });
+  const shown = useDocument(name, { given: given ?? awareness?.doc, preloaded, store });
   const { doc } = shown;
   const source = useMemo(() => runtime && { runtime, doc, awareness }, [runtime, doc, awareness]);
   const [failure, setFailure] = useState<{ provider: HyrouteProvider; error: HyrouteError }>();
@@ -81,21 +81,21 @@ export function useYjs(
   const { value: provider, error } = useResource(
     source && name ? source : undefined,
     // A cache belongs to its document, so it may be a new object in each render.
-    JSON.stringify([name, options, !!cache]),
+    JSON.stringify([name, options, store, !!cache]),
     async ({ runtime, doc, awareness }, signal) => {
       const place = { runtime, name: name!, secret: options.secret };
-      const provider = new HyrouteProvider(runtime, place.name, doc, { ...options, awareness, cache });
+      const provider = new HyrouteProvider(runtime, place.name, doc, { ...options, awareness, cache, store });
       // What an earlier runtime could not save is still in this document.
       if (shared.has(doc) && !given) reportEarlier(undefined);
       shared.add(doc);
       shown.watch(provider);
-      if (options.store) resumeSaving(place, doc);
+      if (store) resumeSaving(place, doc);
       provider.on("status", ({ status }) => status === "connected" && setFailure(undefined));
       provider.on("saved", (saved) => saved && provider.synced && setFailure(undefined));
       const off = provider.on("error", (error) => setFailure({ provider, error }));
       const release = (): void => {
         off();
-        if (options.store) keepSaving(place, provider, reportEarlier);
+        if (store) keepSaving(place, provider, reportEarlier);
         else {
           provider.on("error", reportEarlier);
           void provider.destroy();
@@ -106,7 +106,7 @@ export function useYjs(
     },
     () => undefined,
   );
-  useUnsharedEdits(options.store && !given && !awareness ? name : undefined, doc, reportEarlier);
+  useUnsharedEdits(store && !given && !awareness ? name : undefined, doc, reportEarlier);
   const editedEarly = useEarlyEdits(preloaded && !provider ? doc : undefined);
   const saving = useSyncExternalStore(
     watchSaving,

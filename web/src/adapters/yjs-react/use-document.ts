@@ -7,7 +7,7 @@ import { _preloadedContents, type HyrouteProvider, preloadDocument } from "../yj
 interface DocumentOptions {
   readonly given: Doc | undefined;
   readonly preloaded: LogPage | null | undefined;
-  readonly store: boolean | undefined;
+  readonly store: boolean;
 }
 
 interface OwnDocument {
@@ -53,7 +53,7 @@ function makeDocument(name: OwnDocument["name"], { given, preloaded, store }: Do
   const doc = new Doc();
   if (!preloaded || outdated.has(preloaded)) return { name, doc };
   if (given || !store) {
-    const text = "preloaded needs store: true, and neither doc nor awareness; preloadDocument fills a doc of your own";
+    const text = "preloaded excludes store: false, doc and awareness; preloadDocument fills a doc of your own";
     return { name, doc, error: new HyrouteError("bad-option", text) };
   }
   try {

@@ -3,8 +3,9 @@ import type { Awareness } from "y-protocols/awareness";
 import type { Doc, Transaction } from "yjs";
 import { report } from "../../base/report.ts";
 import { applyUpdate, libraryOf } from "./library.ts";
+import { sharedByScripts } from "./shared-state.ts";
 
-const isolated = new WeakSet<Doc | Awareness>();
+const isolated = sharedByScripts("isolated.1", () => new WeakSet<Doc | Awareness>());
 let reportException = report;
 
 /**

@@ -1,5 +1,5 @@
-// Content that a server has read from a document's log, and put into the page. The log may have been deleted since, so
-// no provider passes that content on before it has found it in the log.
+// Content that was read from a document's log over HTTP. The log may have been deleted since, so no provider passes
+// that content on before it has found it in the log.
 import { Doc, encodeStateAsUpdate } from "yjs";
 import { HyrouteError } from "../../base/errors.ts";
 import { badOption } from "../../base/options.ts";
@@ -10,6 +10,7 @@ import { type Contents, contentsOfDocument, contentsOfUpdate, holdsBack } from "
 import { applyUpdate } from "./library.ts";
 import { indexOf, LogState } from "./log-state.ts";
 import { type Range, RangeSet } from "./ranges.ts";
+import { sharedByScripts } from "./shared-state.ts";
 
 interface Preloaded {
   readonly contents: Contents;
@@ -17,7 +18,7 @@ interface Preloaded {
   readonly position: string | undefined;
 }
 
-const unverified = new WeakMap<Doc, Preloaded>();
+const unverified = sharedByScripts("preloaded.1", () => new WeakMap<Doc, Preloaded>());
 
 /**
  * Fills a new document with what a server has read from its log, so that a page can show and edit it before `connect`
@@ -25,9 +26,7 @@ const unverified = new WeakMap<Doc, Preloaded>();
  * (docs/yjs.md). Throws `bad-option`.
  */
 export function preloadDocument(doc: Doc, preloaded: LogPage): void {
-  if (typeof doc?.transact !== "function") throw badOption("doc", "a Y.Doc", doc);
-  if (doc.store.clients.size > 0 || hasHadProvider(doc))
-    throw new HyrouteError("bad-option", "preloadDocument needs an empty document that has no provider yet");
+  checkPreloadable(doc);
   const items = itemsOf(preloaded);
   transactRemotely(doc, preloadDocument, () => {
     let isWhole = hasNoHole(items);
@@ -44,6 +43,13 @@ export function preloadDocument(doc: Doc, preloaded: LogPage): void {
     // Within the transaction, because an observer may edit the document.
     if (doc.store.clients.size > 0) unverified.set(doc, { contents: contentsOfDocument(doc), position });
   });
+}
+
+/** Throws `bad-option` unless `preloadDocument` can fill this. */
+export function checkPreloadable(doc: Doc): void {
+  if (typeof doc?.transact !== "function") throw badOption("doc", "a Y.Doc", doc);
+  if (doc.store.clients.size > 0 || hasHadProvider(doc))
+    throw new HyrouteError("bad-option", "preloading needs an empty document that has no provider yet");
 }
 
 /** Whether items begin at the start of a log, and leave none out. */
