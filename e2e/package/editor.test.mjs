@@ -34,8 +34,9 @@ test("the editor example", { ...long, timeout: 600_000 }, async (t) => {
     return { curl: (await prints(/^curl .*\n.*'\n/m))[0], prints };
   }
 
-  async function logIn(t, user) {
-    const page = await chromium.newPage();
+  /** `meanwhile` runs before the editor has opened. */
+  async function logIn(t, user, { page: given, meanwhile } = {}) {
+    const page = given ?? (await chromium.newPage());
     const faults = [];
     page.on("pageerror", (error) => faults.push(String(error)));
     t.after(() => page.close().then(() => assert.deepEqual(faults, [])));
@@ -43,6 +44,7 @@ test("the editor example", { ...long, timeout: 600_000 }, async (t) => {
     await page.goto(`http://localhost:${port}`);
     await page.getByLabel("Your name").fill(user);
     await page.getByRole("button", { name: "Log in" }).click();
+    await meanwhile?.();
     await page.getByLabel("Document").waitFor();
     return page;
   }
@@ -74,6 +76,37 @@ test("the editor example", { ...long, timeout: 600_000 }, async (t) => {
     const page = await logIn(t, "third");
     await shows(page, "[role=status]", /^Saved$/);
     assert.equal(await page.getByLabel("Document").textContent(), "Kept for later");
+  });
+
+  await t.test("shows the text before the client and the module have arrived, also from the cache", async (t) => {
+    await serve(t);
+    const page = await chromium.newPage();
+    let held;
+    let release;
+    const hold = () => {
+      held = new Promise((resolve) => {
+        release = resolve;
+      });
+    };
+    await page.route(/workspace\.tsx|\.wasm/, (route) => held.then(() => route.continue()));
+    const reads = [];
+    page.on("request", (request) => request.url().includes("/api/v1/logs/") && reads.push(request.url()));
+    async function meanwhile() {
+      await shows(page, "[aria-label=Preview][contenteditable=false]", "Kept for later");
+      release();
+    }
+    hold();
+    await logIn(t, "early", { page, meanwhile });
+    assert.equal(await page.getByLabel("Document").textContent(), "Kept for later");
+    await shows(page, "[role=status]", /^Saved$/);
+
+    hold();
+    reads.length = 0;
+    await page.reload({ waitUntil: "commit" });
+    await meanwhile();
+    await shows(page, "[role=status]", /^Saved$/);
+    assert.equal(await page.getByLabel("Document").textContent(), "Kept for later");
+    assert.deepEqual(reads, []);
   });
 
   await t.test("opens and edits with the node down, and asks before a logout drops that", async (t) => {
@@ -129,6 +162,8 @@ test("the editor example", { ...long, timeout: 600_000 }, async (t) => {
     // The backend has seen its own edit once it counts the two words that it added.
     const [log] = await prints(/^[\s\S]*welcome.yjs: 8 words, no command/);
     assert.deepEqual(log.match(/\d+ words, edited/g), ["6 words, edited"]);
-    assert.equal(await a.locator(".tiptap strong").first().textContent(), " é😀 (6 words) end");
+    // The other editor has opened with its cursor at the end, and that has a label.
+    const bold = await a.locator(".tiptap strong").first().textContent();
+    assert.equal(bold.replace("seventh", ""), " é😀 (6 words) end");
   });
 });

@@ -29,11 +29,13 @@ export function clearCached(user: string, name: string): void {
   void clearDocument(databaseOf(user, name));
 }
 
-interface Cached {
+export interface Cached {
   readonly user: string;
   readonly name: string;
   readonly cache: IndexeddbPersistence;
   readonly loaded: boolean;
+  /** Whether it had the document when it was loaded. */
+  readonly found?: boolean;
 }
 
 /** Makes a document that is kept in the cache, and tells whether it has been `loaded` from there. */
@@ -42,7 +44,9 @@ export function useCache(user: string, name: string): Cached | undefined {
   useEffect(() => {
     const cache = new IndexeddbPersistence(databaseOf(user, name), new Doc());
     setCached({ user, name, cache, loaded: false });
-    void cache.whenSynced.then(() => setCached({ user, name, cache, loaded: true }));
+    void cache.whenSynced.then(() => {
+      setCached({ user, name, cache, loaded: true, found: cache.doc.store.clients.size > 0 });
+    });
     return () => void cache.destroy();
   }, [user, name]);
   return cached?.user === user && cached.name === name ? cached : undefined;

@@ -1,6 +1,6 @@
 import { StrictMode, useState } from "react";
 import { createRoot } from "react-dom/client";
-import { Workspace } from "./workspace";
+import { Page } from "./page";
 
 const documentName = new URLSearchParams(location.search).get("doc") || "welcome";
 
@@ -11,7 +11,7 @@ function App() {
     setUser(name);
   }
 
-  if (user) return <Workspace user={user} name={documentName} logOut={() => logIn("")} />;
+  if (user) return <Page user={user} name={documentName} logOut={() => logIn("")} />;
   return (
     <form className="login" action={(form) => logIn(String(form.get("user")).trim())}>
       <h1>Shared editor</h1>

@@ -1,25 +1,28 @@
 import { useRoom, useRoomEvent, useRuntime } from "hyroute/react";
 import { useYjs } from "hyroute/yjs/react";
 import { useEffect, useState } from "react";
-import { clearCache, clearCached, note, notesOf, useCache } from "./cache";
-import { colorOf, Editor } from "./editor";
+import type { Doc } from "yjs";
+import { type Cached, clearCache, clearCached, note, notesOf } from "./cache";
+import { colorOf, Editor, Preview } from "./editor";
 import { Files } from "./files";
+import { fetchToken } from "./token";
 
-export function Workspace({ user, name, logOut }: { user: string; name: string; logOut: () => void }) {
+interface Props {
+  /** The user's copy of the document. */
+  copy: Cached;
+  /** What to show until the editor has the document. */
+  preview: Doc | undefined;
+  logOut: () => void;
+}
+
+export default function Workspace({ copy: { user, name, cache, loaded, found }, preview, logOut }: Props) {
   const [denied, setDenied] = useState(false);
-  async function token(): Promise<string> {
-    const response = await fetch(`/token?${new URLSearchParams({ user })}`, { method: "POST" });
-    setDenied(response.status === 403);
-    if (!response.ok) throw new Error(await response.text());
-    return response.text();
-  }
+  const token = (): Promise<string> => fetchToken(user, setDenied);
 
   const connection = useRuntime(import.meta.env.VITE_NODE, { token });
   const { runtime } = connection;
-  const { cache, loaded: cached } = useCache(user, name) ?? {};
   // With the option `cache`, a visit downloads only what has changed.
-  const options = { store: true, doc: cache?.doc, cache };
-  const { provider, synced, saved, ...shared } = useYjs(runtime, cache && `editor.${name}`, options);
+  const { provider, synced, saved, ...shared } = useYjs(runtime, `editor.${name}`, { doc: cache.doc, cache });
   // The document has a room of its own. This one is for the member list, files and notifications.
   const { room, members, others, ...presence } = useRoom(runtime, `editor.${name}`);
 
@@ -37,8 +40,8 @@ export function Workspace({ user, name, logOut }: { user: string; name: string; 
   const readOnly = synced ? shared.readOnly : shared.readOnly || !!notesOf(user)[name]?.readOnly;
   const unsaved = shared.hasUnsyncedChanges && !readOnly && !deleted;
   useEffect(() => {
-    if (cached && provider) note(user, name, { unsaved, readOnly });
-  }, [user, name, cached, provider, unsaved, readOnly]);
+    if (loaded && provider) note(user, name, { unsaved, readOnly });
+  }, [user, name, loaded, provider, unsaved, readOnly]);
 
   function leave(): void {
     const names = Object.entries(notesOf(user)).flatMap(([name, { unsaved }]) => (unsaved ? [name] : []));
@@ -46,6 +49,10 @@ export function Workspace({ user, name, logOut }: { user: string; name: string; 
     clearCache(user);
     logOut();
   }
+
+  // Without a copy in the cache, the editor is empty until it has synced. A preview is better than that.
+  const [opened, setOpened] = useState(false);
+  if (!opened && provider && (synced || found || (loaded && !preview))) setOpened(true);
 
   const [notice, setNotice] = useState("");
   useRoomEvent(room, "message", ({ user, value }) => setNotice(`${user}: ${value}`));
@@ -82,9 +89,8 @@ export function Workspace({ user, name, logOut }: { user: string; name: string; 
           </button>
         </p>
       )}
-      {provider && (cached || synced) && !deleted && (
-        <Editor provider={provider} user={user} locked={readOnly || revoked} />
-      )}
+      {!deleted && opened && provider && <Editor provider={provider} user={user} locked={readOnly || revoked} />}
+      {!deleted && !opened && preview && <Preview doc={preview} />}
       {runtime && <Files runtime={runtime} others={others} />}
     </main>
   );
