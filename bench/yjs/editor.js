@@ -46,11 +46,7 @@ async function hocuspocus(url) {
   };
 }
 
-export const subjects = {
-  hocuspocus,
-  hyroute,
-  "hyroute-relay": (url, options) => hyroute(url, { ...options, directLimit: 0 }),
-};
+export const clients = { hocuspocus, hyroute };
 
 const editsPerSave = 50;
 
@@ -68,12 +64,13 @@ export class Editor {
   #received = [];
 
   /** Returns how long connecting and loading took, and the text's length at that moment. */
-  async open({ subject, url, name, timed }) {
+  async open({ client, url, name, timed, user }) {
     const began = now();
-    this.#connection = await subjects[subject](url);
+    this.#connection = await clients[client](url);
     const connected = now();
     if (timed) this.#doc.on("update", this.#noteTimes);
     this.#session = this.#connection.open(name, this.#doc);
+    if (user) this.#session.provider.awareness.setLocalState({ user });
     await this.#session.synced;
     return { total: now() - began, loading: now() - connected, length: this.#doc.getText().length };
   }
@@ -95,6 +92,13 @@ export class Editor {
   async paste(text) {
     this.#doc.getText().insert(0, text);
     await this.#session.saved();
+  }
+
+  /** Waits until it has the awareness states of this many users. @param {number} count */
+  async meet(count) {
+    const { awareness } = this.#session.provider;
+    const hasAll = () => [...awareness.getStates().values()].filter(({ user }) => user).length >= count;
+    if (!hasAll()) await event(awareness, "change", hasAll);
   }
 
   direct() {

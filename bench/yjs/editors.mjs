@@ -1,28 +1,37 @@
 // Runs editor.js in Chromium tabs, or many times in this process.
+import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { build } from "../../web/node_modules/esbuild/lib/main.js";
 import { WebSocket } from "../../web/node_modules/ws/wrapper.mjs";
-import { browser } from "../../web/test/real/chromium.mjs";
 import { serve } from "../../web/test/real/serve.mjs";
+import { startBrowser } from "./browser.mjs";
 
 /** @typedef {{ call(method: string, argument?: unknown): Promise<any>, close(): Promise<unknown> }} Editor */
 /**
  * @typedef {object} Editors
- * @property {() => Promise<Editor>} create
+ * @property {(dist: string) => Promise<Editor>} create takes the build of hyroute's client
  * @property {() => Promise<() => number>} clock reads the processor time of the editors so far, in milliseconds
  * @property {() => Promise<unknown>} close
  */
 
 const local = (path) => fileURLToPath(new URL(path, import.meta.url));
 const msPerTick = 10;
+const yjs = local("node_modules/yjs/dist/yjs.mjs");
+
+/** Calls `make` once for each build. @type {<T>(make: (dist: string) => T) => (dist: string) => T} */
+function forEachBuild(make) {
+  const made = new Map();
+  return (dist) => made.get(dist) ?? made.set(dist, make(dist)).get(dist);
+}
 
 /** @param {string} dist @param {string} script @param {import("esbuild").BuildOptions} options */
 export function bundle(dist, script, options) {
   const alias = {
     "hyroute/yjs": join(dist, "yjs.js"),
-    yjs: local("node_modules/yjs/dist/yjs.mjs"),
+    "hyroute/yjs/preload": join(dist, "yjs-preload.js"),
+    yjs,
     "y-protocols/awareness": local("node_modules/y-protocols/awareness.js"),
     ...options.alias,
   };
@@ -53,28 +62,34 @@ function processTime(pid) {
   }
 }
 
-/** Starts a browser, with a tab for each editor. @type {(dist: string) => Promise<Editors>} */
-export async function inTabs(dist) {
-  const [site, chromium] = await Promise.all([serveEditor(dist), browser()]);
-  const [context, devtools] = await Promise.all([chromium.newContext(), chromium.newBrowserCDPSession()]);
+/** Starts a browser, with a tab for each editor. @returns {Promise<Editors>} */
+export async function inTabs() {
+  const browser = startBrowser();
+  const sites = [];
+  const siteOf = forEachBuild(async (dist) => {
+    const site = await serveEditor(dist);
+    sites.push(site);
+    return site;
+  });
   return {
-    async create() {
-      const page = await context.newPage();
-      page.on("console", (line) => line.type() === "error" && console.error(line.text()));
-      await page.goto(site.url);
-      const call = (method, argument) => page.evaluate(([name, value]) => editor[name](value), [method, argument]);
-      return { call, close: () => call("close").then(() => page.close()) };
+    async create(dist) {
+      const tab = await browser.open((await siteOf(dist)).url);
+      const call = (method, argument) => tab.evaluate(`editor.${method}(${JSON.stringify(argument) ?? ""})`);
+      return { call, close: () => call("close").then(tab.close) };
     },
     // All of the browser's processes count, because the network service does part of a tab's work.
     async clock() {
-      const { processInfo } = await devtools.send("SystemInfo.getProcessInfo");
+      const { processInfo } = await browser.send("SystemInfo.getProcessInfo");
       const times = [];
       return () => {
         for (const [i, { id }] of processInfo.entries()) times[i] = processTime(id) ?? times[i] ?? 0;
         return times.reduce((sum, time) => sum + time);
       };
     },
-    close: () => chromium.close().then(site.close),
+    async close() {
+      await browser.close();
+      for (const site of sites) site.close();
+    },
   };
 }
 
@@ -83,17 +98,18 @@ export async function inTabs(dist) {
  * @param {string} dist @param {string} folder @param {string} script
  */
 export async function importWithClient(dist, folder, script) {
-  const [client, outfile] = [join(dist, "hyroute-node.js"), join(folder, `${script}.mjs`)];
-  await bundle(dist, script, { alias: { hyroute: client }, external: [client], platform: "node", outfile });
+  const [client, outfile] = [join(dist, "hyroute-node.js"), join(folder, `${randomUUID()}.mjs`)];
+  await bundle(dist, script, { alias: { hyroute: client }, external: [client, yjs], platform: "node", outfile });
   globalThis.WebSocket ??= WebSocket; // for Hocuspocus on Node.js 20
   return import(pathToFileURL(outfile));
 }
 
-/** Node.js has no WebRTC, so the server makes all copies. @type {(dist: string, folder: string) => Promise<Editors>} */
-export async function inThisProcess(dist, folder) {
-  const { Editor } = await importWithClient(dist, folder, "editor.js");
+/** Node.js has no WebRTC, so the server makes all copies. @type {(folder: string) => Editors} */
+export function inThisProcess(folder) {
+  const scriptOf = forEachBuild((dist) => importWithClient(dist, folder, "editor.js"));
   return {
-    async create() {
+    async create(dist) {
+      const { Editor } = await scriptOf(dist);
       const editor = new Editor();
       return { call: async (method, argument) => editor[method](argument), close: () => editor.close() };
     },

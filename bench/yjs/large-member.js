@@ -1,6 +1,6 @@
 // The text and the members of the part `large`. editors.mjs bundles this file.
 import { applyUpdate, Doc, encodeStateAsUpdate } from "yjs";
-import { subjects } from "./editor.js";
+import { clients } from "./editor.js";
 
 const textLength = 1_000_000;
 const letters = "etaoin shrdlu";
@@ -28,8 +28,8 @@ export function largeState() {
 }
 
 export class Member {
-  /** The longest time from a timed key until it was saved, in milliseconds. It may be reset. */
-  longestWait = 0;
+  /** The time from each timed key until it was saved, in milliseconds. It may be emptied. @type {number[]} */
+  waits = [];
   #doc = new Doc();
   #text = this.#doc.getText();
   /** @type {import("./editor.js").Connection} */
@@ -58,10 +58,10 @@ export class Member {
     return !this.#session.provider.hasUnsyncedChanges;
   }
 
-  /** @param {{ subject: string, url: string, name: string, copy?: Uint8Array, options?: object }} visit */
-  async open({ subject, url, name, copy, options }) {
+  /** @param {{ client: string, url: string, name: string, copy?: Uint8Array, options?: object }} visit */
+  async open({ client, url, name, copy, options }) {
     if (copy) applyUpdate(this.#doc, copy);
-    this.#connection = await subjects[subject](url, options);
+    this.#connection = await clients[client](url, options);
     this.#session = this.#connection.open(name, this.#doc);
     this.#session.provider.on("unsyncedChanges", ({ number }) => this.#noteSaved(number));
     await this.#session.synced;
@@ -93,7 +93,6 @@ export class Member {
   /** Both providers count each key as a change, and save them in order. @param {number} left */
   #noteSaved(left) {
     const saved = this.#unsaved.splice(0, this.#unsaved.length - left);
-    const oldest = saved.find((time) => time !== undefined);
-    if (oldest) this.longestWait = Math.max(this.longestWait, performance.now() - oldest);
+    for (const time of saved) if (time !== undefined) this.waits.push(performance.now() - time);
   }
 }

@@ -1,14 +1,15 @@
 // Counts the bytes that a large document costs on a mobile link. bench/README.md has the method.
 import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { startRouter } from "../../internal/testbed/router.mjs";
-import { mean } from "./report.mjs";
+import { mean, quantile } from "./report.mjs";
 
 /** @typedef {typeof import("./large-member.js")} Script */
 /** @typedef {import("./large-member.js").Member} Member */
 /** @typedef {Awaited<ReturnType<typeof startRouter>>} Router */
 /** @typedef {{ member: Member, router: Router }} Visitor */
-/** @typedef {{ subject: string, url: string, minutes: number, paced: number }} Plan */
+/** @typedef {{ client: string, url: string, minutes: number, paced: number }} Plan */
 
 const roundTrip = 150;
 const downRate = 1.6e6 / 8;
@@ -45,7 +46,7 @@ class Site {
 
   /** Returns the name of a new copy. @param {string} purpose */
   async store(purpose) {
-    const name = `large-${purpose}-${this.#plan.subject}`;
+    const name = `large-${purpose}-${randomUUID()}`;
     const author = await this.open(name, { copy: this.#state });
     await author.close();
     return name;
@@ -55,7 +56,7 @@ class Site {
   async open(name, visit) {
     this.#members++;
     const member = new this.#script.Member(this.#members);
-    await member.open({ subject: this.#plan.subject, url: this.#plan.url, name, ...visit });
+    await member.open({ client: this.#plan.client, url: this.#plan.url, name, ...visit });
     return member;
   }
 
@@ -112,7 +113,10 @@ async function typeInRealTime(member) {
 
 /** Types a second's keys at once, and saves them. @param {Member} member */
 async function typeAtOnce(member) {
-  for (let key = 0; key < keysPerSecond; key++) member.press();
+  for (let key = 0; key < keysPerSecond; key++) {
+    member.press();
+    await nextTurn(); // as in real time, a provider that sends at once makes an entry of each key
+  }
   await member.save();
 }
 
@@ -126,12 +130,8 @@ async function trafficOf(editors, act) {
   return editors.map((editor, index) => bytesOf(editor) - before[index]);
 }
 
-/** Returns the longest wait for a save since the last call. @param {Visitor[]} editors */
-function takeLongestWait(editors) {
-  const longest = Math.max(...editors.map(({ member }) => member.longestWait));
-  for (const { member } of editors) member.longestWait = 0;
-  return longest;
-}
+/** Returns the waits for a save since the last call. @param {Visitor[]} editors */
+const takeWaits = (editors) => editors.flatMap(({ member }) => member.waits.splice(0));
 
 /**
  * Compresses some seconds of typing, and returns what compactions have added to each link's bytes.
@@ -160,18 +160,21 @@ async function measureEditing(site, { minutes, paced }) {
     for (let second = 0; second < paced; second++) await typeInRealTime(member);
   });
   await agreement(members);
-  const pacedWait = takeLongestWait(editors);
+  const pacedWaits = takeWaits(editors);
   const usual = steady.map((bytes) => bytes / paced);
+  assert.ok(Math.max(...usual) < compactionBytes, "a compaction in the paced seconds would be scaled to the hour");
   const added = await compactionsIn(editors, 60 * minutes - paced, usual);
   await agreement(members);
-  const longestWait = Math.max(pacedWait, takeLongestWait(editors) + roundTrip);
+  const longestWait = Math.max(...pacedWaits, ...takeWaits(editors).map((wait) => wait + roundTrip));
   const leaving = await trafficOf(editors, (member) => member.close());
   const totals = usual.map((bytes, index) => 60 * minutes * bytes + added[index] + leaving[index]);
   return {
     "editing, kB on the mean link": mean(totals) / 1000,
     "the same, on the busiest link": Math.max(...totals) / 1000,
     "of the mean, kB for compactions and leaving": (mean(added) + mean(leaving)) / 1000,
-    "the longest wait for a save, ms": longestWait,
+    "the wait for a save, median ms": quantile(pacedWaits, 0.5),
+    "the longest, outside compactions": Math.max(...pacedWaits),
+    "the longest, with compactions": longestWait,
   };
 }
 

@@ -1,17 +1,20 @@
 // Lets editors open documents one after another, and measures how long that takes.
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
+import { countFrames } from "./frames.mjs";
 
 /** @typedef {import("./editors.mjs").Editor} Editor */
 /**
  * @typedef {object} Group
- * @property {string} subject
- * @property {import("./servers.mjs").Server} server
+ * @property {import("./subjects.mjs").Subject} subject
  * @property {number} members
  * @property {boolean} [separate] whether each member has a document of its own
+ * @property {object} [user] what each member puts into its awareness state
  */
 
 const aftermath = 50; // ms
+// In ms. Frames that follow the last member's opening within this time, such as acknowledgements, belong to it.
+const frameTail = 1200;
 
 /** Waits, for at most 5 s, until the browser has started or has closed the earlier tabs. @param {() => number} cpu */
 async function untilIdle(cpu) {
@@ -35,12 +38,13 @@ export async function openAll(host, group) {
 }
 
 /** @param {import("./editors.mjs").Editors} host @param {Group} group @returns {Promise<Editor[]>} */
-async function openInOrder(host, { subject, server, members, separate }) {
+async function openInOrder(host, { subject: { client, dist, urls }, members, separate, user }) {
   const shared = randomUUID();
   const editors = [];
   while (editors.length < members) {
-    const editor = await host.create();
-    await editor.call("open", { subject, url: server.url, name: separate ? randomUUID() : shared, timed: true });
+    const editor = await host.create(dist);
+    const url = urls[editors.length % urls.length];
+    await editor.call("open", { client, url, name: separate ? randomUUID() : shared, timed: true, user });
     editors.push(editor);
   }
   return editors;
@@ -76,4 +80,24 @@ export async function measureOpening(host, group) {
   await Promise.all(readers.map(({ call }) => call("settle", 1)));
   await closeAll(editors);
   return opening;
+}
+
+/**
+ * Counts the WebSocket frames until all members have one document, and see each other. Counting takes time in this
+ * process, so `measureOpening` does without it.
+ * @param {import("./editors.mjs").Editors} host @param {Group} group
+ */
+export async function measureOpeningFrames(host, { subject, members }) {
+  const counter = await countFrames(subject.urls[0]);
+  try {
+    const user = { name: "Somebody", color: "#30bced" };
+    const editors = await openInOrder(host, { subject: { ...subject, urls: [counter.url] }, members, user });
+    await Promise.all(editors.map(({ call }) => call("meet", members)));
+    await sleep(frameTail);
+    const counted = { ...counter.total };
+    await closeAll(editors);
+    return counted;
+  } finally {
+    counter.close();
+  }
 }

@@ -33,3 +33,15 @@ export function report(measured, figures) {
     console.log(`  ${name}: ${cells.join(", ")}`);
   }
 }
+
+/** Like `report`, for figures that were measured once. @param {Map<string, Record<string, number>>} measured */
+export function reportOnce(measured) {
+  const [base] = measured.values();
+  for (const name of Object.keys(base)) {
+    const cells = [...measured].map(([subject, figures]) => {
+      const cell = `${subject} ${figures[name].toFixed(1)}`;
+      return figures === base || base[name] === 0 ? cell : `${cell} (ratio ${(figures[name] / base[name]).toFixed(2)})`;
+    });
+    console.log(`  ${name}: ${cells.join(", ")}`);
+  }
+}

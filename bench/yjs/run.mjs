@@ -4,9 +4,10 @@
 //
 // document  writes a document of --edits edits in a tab, and opens it --opens times
 // visits    a tab opens a document over a long and a slow link, on a first and a repeated visit, --visits times each.
-//           hyroute has a second page, hyroute-preloaded, with the document in its HTML.
+//           hyroute has two more pages: hyroute-static reads the document over HTTP, and hyroute-preloaded has it in
+//           its HTML. --links gives the Mbit/s of the links to use.
 // cpu       the CPU time of a client in this process for connecting and opening an empty document
-// opening   --members clients in this process open one document, and as many separate ones
+// opening   --members clients in this process open one document, and as many separate ones. Frames are counted once.
 // start     --editors tabs open one document, and type for ten seconds
 // editors   --editors tabs type for --warm seconds, and then for --seconds, which are reported
 // copies    clients in this process type for --seconds, so that the server makes all copies, after it has warmed up.
@@ -16,7 +17,8 @@
 //           --paced seconds are in real time. `--minutes 5 --paced 10` is a short run.
 //
 // All parts but the first two and the last report the samples of --runs runs together.
-// The subjects are hocuspocus and hyroute. A third, hyroute-relay, has `directLimit: 0` and no page for `visits`.
+// The subjects are hocuspocus and hyroute; the release 0.9.0 in visits, opening, editors and large; and
+// hyroute-cluster, which has three nodes, in editors.
 // --dist is another build's web/dist, and $HYROUTE its command.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -28,22 +30,24 @@ import { parseArgs } from "node:util";
 import { median } from "../median.mjs";
 import { importWithClient, inTabs, inThisProcess } from "./editors.mjs";
 import { measureLarge } from "./large.mjs";
-import { measureOpening, measureOpeningCpu } from "./opening.mjs";
-import { mean, quantile, report } from "./report.mjs";
-import { startHocuspocus, startHyroute } from "./servers.mjs";
+import { measureOpening, measureOpeningCpu, measureOpeningFrames } from "./opening.mjs";
+import { mean, quantile, report, reportOnce } from "./report.mjs";
+import { startSubject, subjectNames, takesPart } from "./subjects.mjs";
 import { editsPerSecond, measureTyping, warmUpServer } from "./typing.mjs";
-import { linkShapes, preloadedPage, startVisitor, textLength } from "./visits.mjs";
+import { linkShapes, preloadedPage, startVisitor, staticPage, textLength } from "./visits.mjs";
 
 /** @typedef {import("./typing.mjs").Second} Second */
 /** @typedef {Awaited<ReturnType<typeof measureTyping>>} Typing */
+/** @typedef {import("./subjects.mjs").Subject} Subject */
 
 const defaults = {
   parts: "document,visits,cpu,opening,start,editors,copies,large",
-  subjects: "hocuspocus,hyroute",
+  subjects: subjectNames.join(),
   dist: fileURLToPath(new URL("../../web/dist", import.meta.url)),
   edits: 100_000,
   opens: 9,
   visits: 7,
+  links: linkShapes.map(({ megabits }) => megabits).join(),
   members: 100,
   editors: 10,
   rooms: "10:10,100:3",
@@ -55,7 +59,9 @@ const defaults = {
 };
 const options = Object.entries(defaults).map(([name, value]) => [name, { type: "string", default: `${value}` }]);
 const { values } = parseArgs({ options: Object.fromEntries(options) });
-const [dist, subjects] = [resolve(values.dist), values.subjects.split(",")];
+const dist = resolve(values.dist);
+/** Those of the current part. @type {Subject[]} */
+let subjects = [];
 const numeric = ["edits", "opens", "visits", "members", "editors", "runs", "warm", "seconds"];
 const [edits, opens, visits, members, editors, runs, warm, seconds] = numeric.map((name) => count(name, values[name]));
 const [minutes, paced] = ["minutes", "paced"].map((name) => count(name, values[name]));
@@ -64,6 +70,9 @@ const editsPerSample = 2500;
 const firstSeconds = 10;
 // In the part `copies`, the servers are warm already, and only the last opening has to be over.
 const leadSeconds = 4;
+
+/** @param {string} option */
+const listed = (option) => values[option].split(",");
 
 /** @param {string} name @param {string} text */
 function count(name, text) {
@@ -86,18 +95,18 @@ const typingFigures = {
   "server CPU, ms per second": (samples) => mean(samples.map(({ serverCpu }) => serverCpu)),
 };
 
-/** @type {<T>(round: number, measure: (subject: string) => Promise<T>, names?: string[]) => Promise<Map<string, T>>} */
-async function inTurns(round, measure, names = subjects) {
-  const results = new Map(names.map((subject) => [subject, undefined]));
-  for (const subject of round % 2 ? names.toReversed() : names) results.set(subject, await measure(subject));
+/** @type {<T>(round: number, measure: (subject: Subject) => Promise<T>, all?: Subject[]) => Promise<Map<string, T>>} */
+async function inTurns(round, measure, all = subjects) {
+  const results = new Map(all.map(({ name }) => [name, undefined]));
+  for (const subject of round % 2 ? all.toReversed() : all) results.set(subject.name, await measure(subject));
   return results;
 }
 
-/** @type {<T>(measure: (name: string) => Promise<T>, times?: number, names?: string[]) => Promise<Map<string, T[]>>} */
-async function inRuns(measure, times = runs, names = subjects) {
-  const results = new Map(names.map((subject) => [subject, []]));
+/** @type {<T>(measure: (one: Subject) => Promise<T>, times?: number, all?: Subject[]) => Promise<Map<string, T[]>>} */
+async function inRuns(measure, times = runs, all = subjects) {
+  const results = new Map(all.map(({ name }) => [name, []]));
   for (let run = 0; run < times; run++) {
-    for (const [subject, result] of await inTurns(run, measure, names)) results.get(subject).push(result);
+    for (const [name, result] of await inTurns(run, measure, all)) results.get(name).push(result);
   }
   return results;
 }
@@ -107,32 +116,31 @@ const select = (results, pick) => new Map([...results].map(([subject, result]) =
 
 /** @type {<T>(use: (tabs: import("./editors.mjs").Editors) => Promise<T>) => Promise<T>} */
 async function withBrowser(use) {
-  const tabs = await inTabs(dist);
+  const tabs = await inTabs();
   return use(tabs).finally(tabs.close);
 }
 
-/** @param {import("./editors.mjs").Editors} tabs @param {string} subject */
-async function openLarge(tabs, subject) {
-  const editor = await tabs.create();
-  const opened = await editor.call("open", { subject, url: servers[subject].url, name: `large-${subject}` });
+/** @param {import("./editors.mjs").Editors} tabs @param {Subject} subject */
+async function openLarge(tabs, { client, dist, urls }) {
+  const editor = await tabs.create(dist);
+  const opened = await editor.call("open", { client, url: urls[0], name: "large" });
   return { ...editor, opened };
 }
 
 /** Writes the large document, prints what is stored, and returns the length of its text. */
 async function writeDocument(tabs, subject) {
-  const server = servers[subject];
   const editor = await openLarge(tabs, subject);
   let written;
   let peak = 0;
   for (let left = edits; left > 0; left -= editsPerSample) {
     written = await editor.call("write", Math.min(left, editsPerSample));
-    if (server.logBytes) peak = Math.max(peak, (await server.logBytes()) / written.stateBytes);
+    if (subject.logBytes) peak = Math.max(peak, (await subject.logBytes()) / written.stateBytes);
   }
   await editor.close();
   await sleep(1000); // Hocuspocus stores and unloads a document after its last editor has left.
   const bytes = (count) => `${count} B (${(count / written.stateBytes).toFixed(2)})`;
-  const log = server.logBytes ? `, log ${bytes(await server.logBytes())}, at most ${peak.toFixed(2)} on the way` : "";
-  console.log(`  ${subject}: encoded state ${written.stateBytes} B${log}, files ${bytes(server.diskBytes())}`);
+  const log = subject.logBytes ? `, log ${bytes(await subject.logBytes())}, at most ${peak.toFixed(2)} on the way` : "";
+  console.log(`  ${subject.name}: encoded state ${written.stateBytes} B${log}, files ${bytes(subject.diskBytes())}`);
   return written.length;
 }
 
@@ -145,8 +153,8 @@ async function compareDocuments(tabs) {
     await inTurns(round, async (subject) => {
       const { opened, close } = await openLarge(tabs, subject);
       await close();
-      assert.equal(opened.length, lengths.get(subject));
-      openings.get(subject).push(opened);
+      assert.equal(opened.length, lengths.get(subject.name));
+      openings.get(subject.name).push(opened);
     });
   }
   report(openings, {
@@ -156,14 +164,16 @@ async function compareDocuments(tabs) {
 }
 
 async function compareVisits() {
-  assert.ok(!subjects.includes("hyroute-relay"), "the part visits has no page for hyroute-relay");
-  const authors = await inThisProcess(dist, folder);
-  const visitor = await startVisitor(dist, mkdtempSync(join(folder, "profile-")));
-  const pages = subjects.includes("hyroute") ? [...subjects, preloadedPage] : subjects;
-  const measureOn = (link) => (page) => visitor.measure(authors, page, (servers[page] ?? hyroute).url, link);
+  const authors = inThisProcess(folder);
+  const visitor = await startVisitor(mkdtempSync(join(folder, "profile-")));
+  const hyroute = subjects.find(({ name }) => name === "hyroute");
+  const more = hyroute ? [staticPage, preloadedPage].map((script) => ({ ...hyroute, name: script, script })) : [];
+  const measureOn = (link) => (page) => visitor.measure(authors, page, link);
   try {
     await inTurns(0, measureOn(linkShapes[0])); // lets the browser finish its own start
-    for (const link of linkShapes) reportVisits(link, await inRuns(measureOn(link), visits, pages));
+    for (const link of linkShapes.filter(({ megabits }) => listed("links").includes(`${megabits}`))) {
+      reportVisits(link, await inRuns(measureOn(link), visits, [...subjects, ...more]));
+    }
   } finally {
     await visitor.close();
   }
@@ -187,8 +197,8 @@ function reportVisits({ roundTrip, megabits }, results) {
 }
 
 async function compareCpu() {
-  const clients = await inThisProcess(dist, folder);
-  const measure = (subject) => measureOpeningCpu(clients, { subject, server: servers[subject], members });
+  const clients = inThisProcess(folder);
+  const measure = (subject) => measureOpeningCpu(clients, { subject, members });
   await inTurns(0, measure); // compiles the code
   const results = await inRuns(measure);
   console.log(`A client in Node.js connects and opens an empty document, ${members} times in each run`);
@@ -196,9 +206,8 @@ async function compareCpu() {
 }
 
 async function compareOpenings() {
-  const clients = await inThisProcess(dist, folder);
-  const open = (subject, options) =>
-    measureOpening(clients, { subject, server: servers[subject], members, ...options });
+  const clients = inThisProcess(folder);
+  const open = (subject, options) => measureOpening(clients, { subject, members, ...options });
   await inTurns(0, (subject) => open(subject, { members: Math.ceil(members / 4) })); // compiles the code
   const results = await inRuns(async (subject) => ({
     separate: await open(subject, { separate: true }),
@@ -209,14 +218,15 @@ async function compareOpenings() {
     "separate documents, median ms": (samples) => median(samples.map(({ separate }) => separate)),
     "one document, median ms": (samples) => median(samples.map(({ shared }) => shared)),
   });
+  const counts = await inTurns(0, (subject) => measureOpeningFrames(clients, { subject, members }));
+  reportOnce(select(counts, ({ frames, bytes }) => ({ "one document, frames": frames, "the same, kB": bytes / 1000 })));
 }
 
 /**
  * @param {import("./editors.mjs").Editors} host
- * @param {(subject: string) => Omit<import("./typing.mjs").Plan, "subject" | "server">} plan
+ * @param {(subject: Subject) => Omit<import("./typing.mjs").Plan, "subject">} plan
  */
-const typeInRuns = (host, plan) =>
-  inRuns((subject) => measureTyping(host, { subject, server: servers[subject], ...plan(subject) }));
+const typeInRuns = (host, plan) => inRuns((subject) => measureTyping(host, { subject, ...plan(subject) }));
 
 /** @param {string} title @param {Map<string, Typing[]>} results */
 function reportTyping(title, results) {
@@ -241,13 +251,13 @@ async function compareStarts(tabs) {
 /** @param {import("./editors.mjs").Editors} tabs */
 async function compareEditors(tabs) {
   const plan = { members: editors, writers: editors, warm, seconds };
-  const results = await typeInRuns(tabs, (subject) => ({ ...plan, direct: subject === "hyroute" }));
+  const results = await typeInRuns(tabs, (subject) => ({ ...plan, direct: subject.direct }));
   reportTyping(`${editors} tabs after ${warm} s, in which all write`, results);
 }
 
 async function compareCopies() {
-  const clients = await inThisProcess(dist, folder);
-  await inTurns(0, (subject) => warmUpServer(clients, { subject, server: servers[subject] }));
+  const clients = inThisProcess(folder);
+  await inTurns(0, (subject) => warmUpServer(clients, subject));
   for (const [members, writers = members] of rooms) {
     assert.ok(members > 1 && writers <= members, "--rooms needs two members or more, and no more writers than members");
     const results = await typeInRuns(clients, () => ({ members, writers, warm: leadSeconds, seconds }));
@@ -256,19 +266,12 @@ async function compareCopies() {
 }
 
 async function compareLarge() {
-  const script = await importWithClient(dist, folder, "large-member.js");
-  const results = await inTurns(0, (subject) =>
-    measureLarge(script, { subject, url: servers[subject].url, minutes, paced }),
-  );
+  const results = await inTurns(0, async ({ client, dist, urls }) => {
+    const script = await importWithClient(dist, folder, "large-member.js");
+    return measureLarge(script, { client, url: urls[0], minutes, paced });
+  });
   console.log(`A document of 1 MB at 1.6 and 0.75 Mbit/s and 150 ms; three editors type for ${minutes} minutes`);
-  const [base] = results.values();
-  for (const name of Object.keys(base)) {
-    const cells = [...results].map(([subject, figures]) => {
-      const cell = `${subject} ${figures[name].toFixed(1)}`;
-      return figures === base || base[name] === 0 ? cell : `${cell} (ratio ${(figures[name] / base[name]).toFixed(2)})`;
-    });
-    console.log(`  ${name}: ${cells.join(", ")}`);
-  }
+  reportOnce(results);
 }
 
 const parts = {
@@ -281,19 +284,25 @@ const parts = {
   copies: compareCopies,
   large: compareLarge,
 };
+const choices = { parts: Object.keys(parts), subjects: subjectNames, links: defaults.links.split(",") };
+for (const [option, known] of Object.entries(choices)) {
+  for (const value of listed(option)) {
+    assert.ok(known.includes(value), `--${option} takes ${known.join(", ")}, not "${value}"`);
+  }
+}
 const folder = mkdtempSync(join(tmpdir(), "bench-yjs-"));
-const [hocuspocus, hyroute] = await Promise.all(
-  [startHocuspocus, startHyroute].map((start) => start(mkdtempSync(join(folder, "data-")))),
-);
-const servers = { hocuspocus, hyroute, "hyroute-relay": hyroute };
 try {
-  for (const [name, known] of Object.entries({ parts, subjects: servers })) {
-    for (const value of values[name].split(",")) {
-      assert.ok(Object.hasOwn(known, value), `--${name} takes ${Object.keys(known).join(", ")}, not "${value}"`);
+  for (const part of listed("parts")) {
+    subjects = [];
+    try {
+      for (const name of listed("subjects").filter((name) => takesPart(name, part))) {
+        subjects.push(await startSubject(name, dist, mkdtempSync(join(folder, "data-"))));
+      }
+      if (subjects.length > 0) await parts[part]();
+    } finally {
+      await Promise.all(subjects.map(({ stop }) => stop()));
     }
   }
-  for (const part of values.parts.split(",")) await parts[part]();
 } finally {
-  await Promise.all([hocuspocus.stop(), hyroute.stop()]);
   rmSync(folder, { recursive: true });
 }

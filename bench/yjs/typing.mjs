@@ -11,8 +11,7 @@ import { closeAll, openAll } from "./opening.mjs";
  */
 /**
  * @typedef {object} Plan
- * @property {string} subject
- * @property {import("./servers.mjs").Server} server
+ * @property {import("./subjects.mjs").Subject} subject
  * @property {number} members
  * @property {number} writers how many of the members type
  * @property {number} warm seconds that are not reported
@@ -26,11 +25,11 @@ const warmUp = { members: 10, count: 1000, pause: 10 };
 
 /**
  * Sends 10,000 edits through a server, so that its code and the editors' is compiled before a measurement.
- * @param {import("./editors.mjs").Editors} host @param {Pick<Plan, "subject" | "server">} target
+ * @param {import("./editors.mjs").Editors} host @param {Plan["subject"]} subject
  */
-export async function warmUpServer(host, target) {
+export async function warmUpServer(host, subject) {
   const { members, count, pause } = warmUp;
-  const { editors } = await openAll(host, { ...target, members });
+  const { editors } = await openAll(host, { subject, members });
   await Promise.all(editors.map(({ call }) => call("type", { count, pause })));
   await Promise.all(editors.map(({ call }) => call("settle", members * count)));
   await closeAll(editors);
@@ -41,8 +40,8 @@ export async function warmUpServer(host, target) {
  * @param {import("./editors.mjs").Editors} host @param {Plan} plan
  * @returns {Promise<{ opening: number, reported: Second[] }>}
  */
-export async function measureTyping(host, { subject, server, members, writers, warm, seconds, direct }) {
-  const { editors, opening } = await openAll(host, { subject, server, members });
+export async function measureTyping(host, { subject, members, writers, warm, seconds, direct }) {
+  const { editors, opening } = await openAll(host, { subject, members });
   const all = (method, argument) => Promise.all(editors.map(({ call }) => call(method, argument)));
   const editorCpu = await host.clock();
 
@@ -52,11 +51,11 @@ export async function measureTyping(host, { subject, server, members, writers, w
     const order = { count: duration * editsPerSecond, pause: 1000 / editsPerSecond };
     const typed = Promise.all(editors.slice(0, writers).map(({ call }) => call("type", order)));
     const start = performance.now();
-    let before = [editorCpu(), server.cpu()];
+    let before = [editorCpu(), subject.cpu()];
     for (let second = 1; second <= duration; second++) {
       await sleep(Math.max(0, start + 1000 * second - performance.now()));
       if (second === duration) await typed;
-      const after = [editorCpu(), server.cpu()];
+      const after = [editorCpu(), subject.cpu()];
       const edits = writers * editsPerSecond;
       measured.push({ delays: [], editorCpu: (after[0] - before[0]) / edits, serverCpu: after[1] - before[1] });
       before = after;
