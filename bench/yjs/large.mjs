@@ -1,6 +1,5 @@
 // Counts the bytes that a large document costs on a mobile link. bench/README.md has the method.
 import assert from "node:assert/strict";
-import { randomUUID } from "node:crypto";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { startRouter } from "../../internal/testbed/router.mjs";
 import { mean, quantile } from "./report.mjs";
@@ -46,7 +45,7 @@ class Site {
 
   /** Returns the name of a new copy. @param {string} purpose */
   async store(purpose) {
-    const name = `large-${purpose}-${randomUUID()}`;
+    const name = `large-${purpose}-${this.#plan.client}`;
     const author = await this.open(name, { copy: this.#state });
     await author.close();
     return name;

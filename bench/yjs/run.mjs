@@ -123,7 +123,7 @@ async function withBrowser(use) {
 /** @param {import("./editors.mjs").Editors} tabs @param {Subject} subject */
 async function openLarge(tabs, { client, dist, urls }) {
   const editor = await tabs.create(dist);
-  const opened = await editor.call("open", { client, url: urls[0], name: "large" });
+  const opened = await editor.call("open", { client, url: urls[0], name: `large-${client}` });
   return { ...editor, opened };
 }
 
