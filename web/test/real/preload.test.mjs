@@ -61,12 +61,12 @@ async function api(method, path, body) {
   return response.json();
 }
 
-/** Appends each letter as an entry. @param {string} name @param {string} text */
-async function store(name, text) {
+/** Appends each part as an entry. @param {string} name @param {Iterable<string>} parts */
+async function store(name, parts) {
   const doc = new Doc();
   const messages = [];
   doc.on("update", (update) => messages.push({ log: `${name}.yjs`, bytes: Buffer.from(update).toString("base64") }));
-  for (const letter of text) doc.getText().insert(doc.getText().length, letter);
+  for (const part of parts) doc.getText().insert(doc.getText().length, part);
   while (messages.length > 0) await api("POST", "batch", { messages: messages.splice(0, 1000) });
 }
 
@@ -165,7 +165,9 @@ test("all pages are read, under any name", async (t) => {
 });
 
 test("a compaction between two pages replaces the first", async (t) => {
-  await store("compacted", long);
+  // The node keeps the last megabyte of entries for readers who are behind, so this needs more.
+  const parts = [..."abcdef"].map((letter) => letter.repeat(600_000));
+  await store("compacted", parts);
   const url = await betweenPages(t, async () => {
     const log = await (await (await open(t, node.url)).join("compacted.yjs")).openLog({ live: false });
     const whole = new Doc();
@@ -174,7 +176,8 @@ test("a compaction between two pages replaces the first", async (t) => {
   });
   const doc = new Doc();
   const { items } = await preload(url, "compacted", doc);
-  assert.deepEqual([textOf(doc), items.map(({ type }) => type)], [long, ["snapshot"]]);
+  assert.equal(items.map(({ type }) => type).join(), "snapshot");
+  assert.ok(textOf(doc) === parts.join(""));
 });
 
 test("a log that begins anew between two pages is read from its start", async (t) => {
