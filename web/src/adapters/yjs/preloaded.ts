@@ -16,6 +16,8 @@ interface Preloaded {
   readonly contents: Contents;
   /** Set if the contents are the whole log up to there. */
   readonly position: string | undefined;
+  /** When the last item was stored, or else read. */
+  readonly time: number;
 }
 
 const unverified = sharedByScripts("preloaded.1", () => new WeakMap<Doc, Preloaded>());
@@ -40,8 +42,9 @@ export function preloadDocument(doc: Doc, preloaded: LogPage): void {
       }
     }
     const position = isWhole && !holdsBack(doc) ? items.at(-1)?.position : undefined;
+    const time = Date.parse(items.at(-1)?.time ?? "") || Date.now();
     // Within the transaction, because an observer may edit the document.
-    if (doc.store.clients.size > 0) unverified.set(doc, { contents: contentsOfDocument(doc), position });
+    if (doc.store.clients.size > 0) unverified.set(doc, { contents: contentsOfDocument(doc), position, time });
   });
 }
 
@@ -66,6 +69,8 @@ export function preloadedState(doc: Doc): string | undefined {
   state.position = preloaded.position;
   state.ids.add(preloaded.contents);
   state.payers = undefined;
+  // A server may have merged the entries, so any of them may have the deletions.
+  if (preloaded.contents.deletions.length > 0) state.lastDeletion = [indexOf(preloaded.position), preloaded.time];
   return state.encode();
 }
 
