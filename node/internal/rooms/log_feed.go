@@ -9,37 +9,57 @@ import (
 	"github.com/hyroute/hyroute/node/internal/feed"
 )
 
-// logWindow limits the bytes in flight in one follower's feed.
-const logWindow = 1 << 20
+const (
+	logWindow = 1 << 20 // limits the bytes in flight in one follower's feed
+	// maxWaitingBytes of pages may wait for a packet, so that an entry need not wait for a round of the feeder to be
+	// read, and for another to be sent. Beyond that the stream stays busy, and later entries share a page.
+	maxWaitingBytes = 4 << 10
+)
 
-// A logFeed takes shared pages to a follower at the log's end. It implements feed.Source. At most one page waits, so
-// entries share a page while the link is busy. logPusher.mu guards it.
+// A logFeed takes shared pages to a follower at the log's end. It implements feed.Source. logPusher.mu guards it.
 type logFeed struct {
 	feed.ItemWriter
-	out    *feed.Feed
-	stream *logStream
-	to     string
-	page   *sharedPage
-	push   uint64 // the number of that page
+	out     *feed.Feed
+	stream  *logStream
+	to      string
+	waiting []push
+	bytes   int // of waiting
 }
 
+// A push is a page with its number in one stream.
+type push struct {
+	page   *sharedPage
+	number uint64
+}
+
+// add queues a page for a stream that is busy with it.
 func (f *logFeed) add(page *sharedPage) {
 	x := f.stream
 	page.holders++
-	f.page = page
-	f.push = x.next
+	f.waiting = append(f.waiting, push{page, x.next})
+	f.bytes += page.item.Size()
 	x.next++
 	x.unsettled += page.item.Size()
 	f.out.Schedule()
+	if f.bytes < maxWaitingBytes {
+		x.busy = false
+		x.pusher.advance(x)
+	}
 }
 
 func (f *logFeed) close() {
-	f.page.release()
-	f.page = nil
+	release(f.waiting)
+	f.waiting = nil
 	for _, p := range f.out.InFlight() {
-		pageOf(p).release()
+		release(pushesOf(p))
 	}
 	f.out.Close()
+}
+
+func release(pushes []push) {
+	for _, one := range pushes {
+		one.page.release()
+	}
 }
 
 // onlyAwaitsReport reports whether all open pages were written to the socket. Repeating them would cost as much as
@@ -54,41 +74,40 @@ func (f *logFeed) onlyAwaitsReport() bool {
 	return !f.stream.busy && written == f.stream.unsettled
 }
 
-func pageOf(p *feed.Packet) *sharedPage {
-	page, _ := p.Content.(*sharedPage)
-	return page
+func pushesOf(p *feed.Packet) []push {
+	pushes, _ := p.Content.([]push)
+	return pushes
 }
 
 // Waiting implements feed.Source.
-func (f *logFeed) Waiting() bool { return f.page != nil }
+func (f *logFeed) Waiting() bool { return len(f.waiting) > 0 }
 
 // Backlog implements feed.Source.
 func (f *logFeed) Backlog() feed.Backlog {
-	b := feed.Backlog{Window: logWindow, Full: true}
-	if f.page != nil {
-		b.First = f.page.item.Size()
-		b.Bytes = b.First
-		b.More = true
-	}
-	return b
+	return feed.Backlog{Window: logWindow, Full: true, First: f.bytes, Bytes: f.bytes, More: f.Waiting()}
 }
 
 // Fill implements feed.Source.
 func (f *logFeed) Fill(p *feed.Packet, _ feed.Limit) bool {
-	if f.page == nil {
+	if !f.Waiting() {
 		return true
 	}
-	admitted := f.out.Admit(p, f.page.item.Size())
+	admitted := f.out.Admit(p, f.bytes)
 	if !admitted {
 		return false
 	}
-	p.Records = slices.Grow(p.Records, 3)
-	f.Write(p, f.page.item, f.push, 0)
-	p.Content = f.page
+	p.Records = slices.Grow(p.Records, 2+len(f.waiting))
+	for _, one := range f.waiting {
+		f.Write(p, one.page.item, one.number, 0)
+	}
+	p.Content = f.waiting
 	p.Lazy = true
-	f.page = nil
-	f.stream.busy = false
-	f.stream.pusher.advance(f.stream)
+	wasFull := f.bytes >= maxWaitingBytes
+	f.waiting, f.bytes = nil, 0
+	if wasFull {
+		f.stream.busy = false
+		f.stream.pusher.advance(f.stream)
+	}
 	return true
 }
 
@@ -113,7 +132,7 @@ func (f *logFeed) Post(p *feed.Packet, more bool) {
 
 // Arrived implements feed.Source.
 func (f *logFeed) Arrived(p *feed.Packet, _ bool) {
-	pageOf(p).release()
+	release(pushesOf(p))
 	f.stream.unsettled -= p.Size
 	f.stream.pusher.advance(f.stream)
 }

@@ -25,11 +25,8 @@ type sharedPage struct {
 	holders int // guarded by logPusher.mu
 }
 
-// release drops one reference. page may be nil.
+// release drops one reference.
 func (page *sharedPage) release() {
-	if page == nil {
-		return
-	}
 	page.holders--
 	if page.holders == 0 {
 		page.budget.Release(budget.Buffers, page.charged)

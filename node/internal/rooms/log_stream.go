@@ -33,7 +33,7 @@ type logStream struct {
 	next      uint64 // the number of the next page; changed only while busy
 	sent      uint64 // the index that the last page has reached
 	due       bool   // the log may have more for the reader
-	busy      bool   // a page is being read, or waits in the session's queue or the feed
+	busy      bool   // a page is being read, or waits in the session's queue, or the feed is full
 	unsettled int    // bytes of the pages whose delivery is open
 	away      bool   // the reader has not asked since its socket ended
 	current   bool   // the last page has reached the log's end
