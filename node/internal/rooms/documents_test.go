@@ -181,6 +181,35 @@ func runTemporaryLog(t *testing.T, n *bubble.Node, seed uint64) {
 	}
 }
 
+func TestTemporaryLogsLeaveMemoryForOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startBubbleSite(t, "limits: {memory: 32MiB}")
+		w := newRawWriter(t, s.connect(host.Options{}).Runtime)
+		w.ask(roomwire.LogRequest{Do: roomwire.LogRead, Hold: w.id}, nil)
+		var reason string
+		for reason == "" {
+			w.last++
+			q := roomwire.LogRequest{Do: roomwire.LogAppend, Writer: w.id, First: w.last, Hold: w.id}
+			_, reason = w.ask(q, entryOf(500_000))
+		}
+		if size := w.info().Info.EntryBytes; reason != "memory-limit" || size < 6<<20 || size > 8<<20 {
+			t.Errorf("got %q at %d bytes", reason, size)
+		}
+		check(t, s.log("other", host.Options{}).Append(s.ctx, make([]byte, 1<<20)))
+	})
+}
+
+func TestAnObserverHoldsNoTemporaryLog(t *testing.T) {
+	s := startSite(t, longGrace, withTokens)
+	author := newRawWriter(t, s.connect(as("alice", writer)).Runtime)
+	viewer := newRawWriter(t, s.connect(as("rita", observer)).Runtime)
+	viewer.ask(roomwire.LogRequest{Do: roomwire.LogRead, Hold: viewer.id}, nil)
+	q := roomwire.LogRequest{Do: roomwire.LogAppend, Writer: author.id, First: 1, Hold: author.id}
+	if _, reason := author.ask(q, entryOf(10)); reason != roomwire.ReasonLogLost {
+		t.Errorf("an append to a log that only an observer has read got %q", reason)
+	}
+}
+
 // joinAsProvider returns the sizes of the awareness values that come before the event Ready.
 func joinAsProvider(s *site) (sizes []int) {
 	c := s.connect(host.Options{})

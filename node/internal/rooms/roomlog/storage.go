@@ -3,6 +3,7 @@ package roomlog
 import (
 	"bytes"
 	"container/list"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -44,6 +45,7 @@ func (b *block) charge() int {
 // storage keeps blocks, and counts them against the memory budget. The Store's lock guards it.
 type storage struct {
 	journal   *journal.Journal // nil in memory
+	temporary bool             // see Store.NewTemporary
 	budget    *budget.Budget
 	admission *journal.Admission
 	clock     *wallclock.Clock
@@ -80,6 +82,10 @@ func (s *storage) chargeMemory(n int) {
 // and more is the increase of each quota's charge. A block that frees space may use the disk's reserve. On success, the
 // caller must release the journal.
 func (s *storage) begin(size, held int, more charges, frees bool) (journal.Ticket, error) {
+	// Nothing drains temporary logs, so they must leave the rest of the node its memory.
+	if limit := s.budget.Limit(); s.temporary && !frees && limit > 0 && int64(s.memory+size) > limit/4 {
+		return journal.Ticket{}, fmt.Errorf("%w: temporary logs may take a quarter of it", budget.ErrExceeded)
+	}
 	for _, p := range more.keys() {
 		if ticket, err := s.admission.Admit(journal.Request{QuotaKey: p, Quota: more[p]}); err != nil {
 			return ticket, err

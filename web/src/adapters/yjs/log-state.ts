@@ -9,7 +9,7 @@ const formatVersion = 2;
 /** A Yjs client, and then the length of each gap and of the range after it. */
 type EncodedRanges = number[];
 
-/** The index of an entry that deletes something, and when the node stored it, in milliseconds since 1970. */
+/** The index of the last entry that deletes something, and the node's time of the first one since the snapshot. */
 export type Deletion = readonly [index: number, time: number];
 
 /** The JSON in a cache (docs/internals/yjs-protocol.md, "Cached copies"). */

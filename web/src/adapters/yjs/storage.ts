@@ -202,8 +202,8 @@ export class Storage {
       else if (this.#loading && (await this.#create())) return this.#read();
       else if (!signal.aborted) this.#reachedEnd(number);
       if (!this.#halted && !this.#loading) {
-        this.#storeIfTemporary();
-        this.#reportSynced();
+        if (this.log!.temporary && this.#hooks.stores && !this.#room.self.readOnly) this.#replaceTemporary();
+        else this.#reportSynced();
       }
       this.#progressed();
     }
@@ -226,11 +226,11 @@ export class Storage {
     else this.#hooks.synced();
   }
 
-  /** An entry of a member with `store` replaces a temporary log by a stored one, which the members then fill. */
-  #storeIfTemporary(): void {
-    if (!this.log!.temporary || !this.#hooks.stores || this.#askedToStore || this.#room.self.readOnly) return;
+  /** Any entry of this member begins a stored log. The temporary one is then lost, so its content counts as unsaved. */
+  #replaceTemporary(): void {
+    if (this.#askedToStore) return;
     this.#askedToStore = true;
-    this.log!.append(emptyUpdate).catch((error) => this.#halted || this.#hooks.failed(error));
+    this.log!.append(emptyUpdate).catch((error) => this.#fail(error));
   }
 
   /** Offers the starting content as the log's first entry, and tells whether it has. The node takes only one offer. */
@@ -254,6 +254,7 @@ export class Storage {
   #apply(items: RoomLogItem[]): void {
     const unsaved = this.#unsaved;
     let [error, fatal]: [HyrouteError | undefined, boolean] = [undefined, false];
+    if ((unsaved.stored.lastDeletion?.[0] ?? 0) <= this.log!.start) unsaved.stored.lastDeletion = undefined;
     const label = `the log of the room ${this.#room.name}`;
     const unreadable = (item: RoomLogItem, why: string): void => {
       error ??= damaged(why, label);

@@ -145,7 +145,7 @@ export class Unsaved {
         updates.push(item.value);
         stored.payers?.addItemLater(item);
         if (item.type === "entry" && hasDeletions(item.value))
-          stored.lastDeletion = [indexOf(item.position), item.time!];
+          stored.lastDeletion = [indexOf(item.position), stored.lastDeletion?.[1] ?? item.time!];
       }
     };
     transactRemotely(doc, this.#origin, applyAll);

@@ -146,7 +146,7 @@ export interface Room<State = unknown, Value = Untyped, Entry = Untyped> {
   sendsWhileReadOnly: boolean;
   /** Called first when the member leaves. Until its promise settles, sending still works. @internal */
   beforeLeave: (() => Promise<void>) | undefined;
-  /** Resolves when the messages so far are with their recipients or, on leaving, with the node. @internal */
+  /** For tests: resolves when the messages so far are with their recipients or, on leaving, the node. @internal */
   settled(): Promise<void>;
   /** Called when the member has joined again, at a service that may have forgotten it. @internal */
   afterRejoin: (() => void) | undefined;
