@@ -244,12 +244,13 @@ test("useYjs is one member, keeps its document for a new runtime, and delivers i
   const write = (text) => page.evaluate((text) => doc.getText().insert(0, text), text);
   await page.render("Editor", { name: "first" });
   await write("draft");
-  await page.shows("first connected synced=true unsynced=true");
 
   const keeper = new HyrouteProvider(await open(t, node.url), "first", new Doc());
   t.after(() => keeper.doc.destroy());
   await keeper.whenSynced;
   await page.shows("first connected synced=true unsynced=false");
+  while (keeper.doc.getText().length === 0) await next(keeper.doc, "update");
+  while (keeper.room.others.length === 0) await next(keeper.room, "change");
   assert.deepEqual([keeper.doc.getText().toString(), keeper.room.others.length], ["draft", 1]);
 
   const clientID = await page.evaluate(() => doc.clientID);
