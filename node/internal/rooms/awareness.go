@@ -50,11 +50,13 @@ func (m *member) dropAwareness() {
 	}
 }
 
-// queueAwareness gives a newcomer the values of the others. Its queue must be empty, because entries ascend.
-func (r *room) queueAwareness(newcomer *member) {
+// queueAwareness gives a newcomer the values of the others. Its queue must be empty, because entries ascend. A member
+// that resumes needs only those from before the recovery, which replays the rest.
+func (r *room) queueAwareness(newcomer *member, resumed bool) {
 	var values []*entry
+	kept := r.recovery.kept.entries
 	for _, m := range r.members {
-		if m.awareness != nil {
+		if m.awareness != nil && (!resumed || len(kept) == 0 || m.awareness.order < kept[0].order) {
 			values = append(values, m.awareness)
 		}
 	}

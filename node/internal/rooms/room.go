@@ -80,10 +80,11 @@ func (r *room) add(m *member, q *roomwire.Request) {
 	m.feed.open(m, q.Socket)
 	index, _ := r.find(m.number)
 	r.members = slices.Insert(r.members, index, m)
+	if m.provider {
+		r.queueAwareness(m, resumed)
+	}
 	if resumed {
 		r.recovery.replay(m)
-	} else if m.provider {
-		r.queueAwareness(m)
 	}
 	r.list.review(r)
 	r.list.tell(m)
