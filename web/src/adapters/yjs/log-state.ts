@@ -65,6 +65,11 @@ export class LogState {
     return states.find(({ ids }) => present.has(ids.contents));
   }
 
+  /** Notes that the entry at a position deletes something. */
+  noteDeletion(position: string, time: number): void {
+    this.lastDeletion = [indexOf(position), this.lastDeletion?.[1] ?? time];
+  }
+
   /** The state must have a position. */
   encode(): string {
     const { insertions, deletions } = this.ids;

@@ -5,7 +5,7 @@ import { transactRemotely } from "./callbacks.ts";
 import type { Changes } from "./changes.ts";
 import { type Contents, collectedIn, contentsOfTransaction, contentsOfUpdate, holdsBack } from "./contents.ts";
 import { applyItem, hasDeletions, type Selection } from "./log-entries.ts";
-import { indexOf, LogState } from "./log-state.ts";
+import { LogState } from "./log-state.ts";
 import { hasOwnContents, ownContents, preloadedContents } from "./preloaded.ts";
 import { type Clocks, type Range, type RangeSet, raise } from "./ranges.ts";
 
@@ -58,6 +58,8 @@ export class Unsaved {
   #serial = 0;
   /** Somebody is saving or awaiting the transactions up to this serial number, so their records must not grow. */
   #fixed = 0;
+  /** The edits up to this serial number were unsaved when an entry deleted something. */
+  #concurrent = 0;
   #changed = false;
   #stopped = false;
   /** The node has yet to accept the position, which is from an earlier provider. */
@@ -137,6 +139,8 @@ export class Unsaved {
     const updates: Uint8Array[] = [];
     const applyAll = (transaction: Transaction): void => {
       if (!holdsBack(doc)) this.#fromLog = transaction;
+      const { lastDeletion } = stored;
+      let inSnapshot = 0;
       for (const item of items) {
         const why = applyItem(doc, item);
         this.#recording?.push(item);
@@ -145,8 +149,14 @@ export class Unsaved {
         updates.push(item.value);
         stored.payers?.addItemLater(item);
         if (item.type === "entry" && hasDeletions(item.value))
-          stored.lastDeletion = [indexOf(item.position), stored.lastDeletion?.[1] ?? item.time!];
+          stored.noteDeletion(item.position, item.time!);
+        if (item.type === "snapshot") inSnapshot = countDeletions(transaction);
       }
+      if (countDeletions(transaction) === inSnapshot) return;
+      // Yjs also deletes what no entry lists: the loser of two values for one key, and what is put into a deleted type.
+      this.#concurrent = this.#serial;
+      const last = items.findLast((item) => item.type === "entry");
+      if (last && stored.lastDeletion === lastDeletion) stored.noteDeletion(last.position, last.time!);
     };
     transactRemotely(doc, this.#origin, applyAll);
     this.#fromLog = undefined;
@@ -159,6 +169,9 @@ export class Unsaved {
   reached(position: string): void {
     this.stored.position = position;
     this.#unconfirmed = false;
+    // For other readers, such a deletion happens only with the edit's entry, which may follow a snapshot.
+    const deletes = (one: Pending): boolean => one.edit && one.serial <= this.#concurrent && this.stored.ids.has(one);
+    if (this.#pending.some(deletes)) this.stored.noteDeletion(position, Date.now());
     this.advanced?.();
     if (this.#pending.length === 0) return;
     this.#pending = this.#pending.filter((pending) => !this.stored.ids.has(pending));
@@ -231,6 +244,12 @@ export class Unsaved {
     }
     this.#changes.delivered(required.reduce((last, { change }) => Math.min(last, change - 1), this.#changes.last));
   }
+}
+
+function countDeletions({ deleteSet }: Transaction): number {
+  let count = 0;
+  for (const ranges of deleteSet.clients.values()) count += ranges.length;
+  return count;
 }
 
 /** Adds a later transaction to a record. Typing then adds no range, because it continues the previous one. */
