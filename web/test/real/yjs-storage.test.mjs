@@ -214,6 +214,45 @@ describe("deleted text reaches no later reader", { concurrency: true, timeout: 6
     assert.equal(hasSentence(await withLog(t, "left", itemsOf)), false);
   });
 
+  test("once its author has left, although an older writer is still there", async (t) => {
+    await withLog(t, "younger", async (log) => {
+      const a = await editor(t, "younger");
+      await pasteAndDelete(a);
+      await a.destroy();
+      assert.equal(hasSentence(await itemsOf(log)), false);
+    });
+  });
+
+  test("when a large document becomes small while it waits to be cleaned", async (t) => {
+    const a = await editor(t, "shrunk");
+    a.text.insert(0, letters(900_000));
+    await pasteAndDelete(a);
+    await sleep(2000); // it has planned to clean in minutes
+    a.text.delete(0, a.text.length);
+    await cleaned(t, "shrunk");
+  });
+
+  test("at the pace of a small document, although an undo could bring back a large one", async (t) => {
+    const a = await editor(t, "undoable");
+    const history = new Y.UndoManager(a.text, { captureTimeout: 0 });
+    a.text.insert(0, sentence + letters(900_000));
+    await a.whenSaved;
+    history.undo();
+    await cleaned(t, "undoable");
+  });
+
+  test("if it has lost against a value that was set at the same time", async (t) => {
+    await editor(t, "outvoted");
+    await withLog(t, "outvoted", async (log) => {
+      for (const [clientID, value] of [sentence, "The higher ID wins."].entries()) {
+        const author = Object.assign(new Y.Doc(), { clientID });
+        author.getMap().set("title", value);
+        await log.append(Y.encodeStateAsUpdate(author));
+      }
+    });
+    await cleaned(t, "outvoted");
+  });
+
   for (const format of [undefined, 1, 2]) {
     test(`once the next writer has come; the format of its cached position: ${format}`, async (t) => {
       const [name, author, values] = [`closed.${format}`, new Y.Doc(), new Map()];

@@ -2,7 +2,7 @@ import { encodeStateAsUpdate } from "yjs";
 import type { Timer } from "../../base/async.ts";
 import type { Room, RoomLog, RoomLogItem } from "../../index.ts";
 import { clocksOf, contentsOfDocument, holdsBack } from "./contents.ts";
-import { historyOf } from "./log-entries.ts";
+import { hasHistory, historyOf, sizeOfDocument } from "./log-entries.ts";
 import { indexOf } from "./log-state.ts";
 import { makeSnapshot, readAll, type Snapshot } from "./snapshot.ts";
 import { smallDocument, Turns } from "./turns.ts";
@@ -48,6 +48,7 @@ export class Compactor {
   #size: number;
   #pause = shortestPause;
   #timer: Timer | undefined;
+  #checkAt = Infinity;
   /** Where the log's snapshot ends. Undefined until the log is loaded. */
   #start: number | undefined;
   // By `performance.now`. The log has had no snapshot since `#compactedAt`.
@@ -55,6 +56,8 @@ export class Compactor {
   #entryAt = 0;
   #dirtySince: number | undefined;
   #failedAt = -Infinity;
+  /** The log's end when this member last sent a deletion of its own. */
+  #deletedAfter = -1;
   #hasGrown = false;
   #running: Promise<void> | undefined;
   #stopped = false;
@@ -78,18 +81,28 @@ export class Compactor {
     if (!this.#mayRun) return;
     // The timer may not run in time, as in a hidden tab.
     if (this.#outgrown(whileEditing) && this.#entryAt > this.#failedAt + pauseAfterFailure) this.#check();
-    else this.#timer ??= setTimeout(() => this.#check(), this.#pause);
+    else this.#checkWithin(this.#pause);
   }
 
-  /** Leaves the log small and clean for the time in which nobody is there. */
+  /** Notes that this member is sending a deletion of its own. */
+  noteDeletion(): void {
+    this.#deletedAfter = this.#log.end;
+  }
+
+  /**
+   * Leaves the log small and clean for the time in which nobody is there. That is the oldest writer's job. But it may
+   * be leaving too, before it has read this member's last entries, so each writer does a cleaning that costs little.
+   */
   async finish(): Promise<void> {
     this.#turns.cancel();
     await this.#running;
-    if (this.#turns.rank > 0 || !(this.#hasGrown || this.#isDirty)) return;
+    const isOldest = this.#turns.rank <= 0;
+    if (!this.#isDirty && !(isOldest && this.#hasGrown)) return;
     this.#measure();
-    const hasDeleted = this.#unsaved.deletedAt > this.#compactedAt;
-    const mayClean = (hasDeleted && this.#size <= maxCleanedOnLeaving) || performance.now() >= this.#affordableAt;
-    const isDue = (): boolean => this.#outgrown(onLeaving) || (this.#isDirty && mayClean);
+    const hasDeleted = this.#deletedAfter >= this.#log.start;
+    const isCheap = this.#size <= (hasDeleted ? maxCleanedOnLeaving : smallDocument);
+    const mayClean = isCheap || (isOldest && performance.now() >= this.#affordableAt);
+    const isDue = (): boolean => (isOldest && this.#outgrown(onLeaving)) || (this.#isDirty && mayClean);
     if (isDue()) await this.#compact(isDue);
   }
 
@@ -154,13 +167,21 @@ export class Compactor {
 
   #measure(): void {
     const began = performance.now();
-    this.#size = encodeStateAsUpdate(this.#unsaved.doc).length;
+    this.#size = sizeOfDocument(this.#unsaved.doc);
     this.#pause = Math.max(shortestPause, pausePerMeasuring * (performance.now() - began));
   }
 
   #stopTimer(): void {
     clearTimeout(this.#timer);
-    this.#timer = undefined;
+    this.#checkAt = Infinity;
+  }
+
+  #checkWithin(wait: number): void {
+    const time = performance.now() + wait;
+    if (time >= this.#checkAt) return;
+    this.#stopTimer();
+    this.#checkAt = time;
+    this.#timer = setTimeout(() => this.#check(), wait);
   }
 
   /** Begins a compaction if one is due, and otherwise plans the next check. */
@@ -170,14 +191,14 @@ export class Compactor {
     this.#measure();
     const wait = this.#timeLeft();
     if (wait > 0) {
-      if (wait < Infinity) this.#timer = setTimeout(() => this.#check(), Math.max(wait, this.#pause - shortestPause));
+      this.#checkWithin(Math.max(wait, this.#pause - shortestPause));
       return;
     }
     const isDue = (): boolean => this.#timeLeft() <= 0 && !this.#room.self.readOnly;
     this.#running = this.#turns.run(this.#size, isDue, () => this.#compact(isDue));
     void this.#running.then(() => {
       this.#running = undefined;
-      if (this.#mayRun) this.#timer ??= setTimeout(() => this.#check(), this.#pause);
+      if (this.#mayRun) this.#checkWithin(this.#pause);
     });
   }
 
@@ -226,7 +247,7 @@ export class Compactor {
     if (unsaved.stored !== stored || !stored.ids.has(contents)) return undefined;
     const snapshot = makeSnapshot(items, historyOf(doc));
     // The copy may have history for which the log had no room.
-    return snapshot.value.length <= this.#logSize ? snapshot : undefined;
+    return snapshot.value.length <= this.#logSize || !hasHistory(doc) ? snapshot : undefined;
   }
 
   async #snapshotFromLog(): Promise<Snapshot | undefined> {

@@ -1,5 +1,5 @@
 // Entries and snapshots of a stored document are Yjs updates in format 1.
-import { ContentDeleted, type Doc, findIndexSS, type GC, type Item, UpdateEncoderV1 } from "yjs";
+import { ContentDeleted, type Doc, encodeStateAsUpdate, findIndexSS, type GC, type Item, UpdateEncoderV1 } from "yjs";
 import { messageOf } from "../../base/errors.ts";
 import type { RoomLogItem } from "../../index.ts";
 import type { Difference } from "./id-set.ts";
@@ -49,6 +49,16 @@ export function historyOf(doc: Doc, below = Infinity): History {
 export function hasHistory(doc: Doc): boolean {
   const keeps = historyOf(doc);
   return [...doc.store.clients.values()].some((structs) => structs.some((one) => isRetained(one) && keeps(one)));
+}
+
+/** About the size of a document's snapshot, which leaves out what only an `UndoManager` keeps. */
+export function sizeOfDocument(doc: Doc): number {
+  const keeps = historyOf(doc);
+  const undoable = [...doc.store.clients.values()].flatMap((all) =>
+    all.filter((one) => isRetained(one) && !keeps(one)),
+  );
+  const emptied = undoable.map((item) => withContent(item as Item, new ContentDeleted(item.length)));
+  return encodeStateAsUpdate(doc).length - sizeOfStructs(undoable) + sizeOfStructs(emptied);
 }
 
 /** A part of a document. */

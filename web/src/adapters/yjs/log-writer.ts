@@ -1,8 +1,8 @@
-import { encodeStateAsUpdate } from "yjs";
 import { inMicrotask, type Timer, waitAtMost } from "../../base/async.ts";
 import { HyrouteError } from "../../base/errors.ts";
 import type { Room, RoomLog } from "../../index.ts";
 import { Compactor } from "./compactor.ts";
+import { sizeOfDocument } from "./log-entries.ts";
 import { Turns } from "./turns.ts";
 import { isCounted, type Pending, type Unsaved } from "./unsaved.ts";
 import { lacksRoom, Upload } from "./upload.ts";
@@ -164,7 +164,7 @@ export class LogWriter {
     this.#restoring = true;
     const lost = (): Pending[] => this.#unsaved.pending.filter((one) => one.serial === 0 && !this.#sent.has(one));
     const isNeeded = (): boolean => this.#loaded && !this.#room.self.readOnly && !this.#refusal && lost().length > 0;
-    await this.#restoreTurns.run(encodeStateAsUpdate(this.#unsaved.doc).length, isNeeded, () => this.#save(lost()));
+    await this.#restoreTurns.run(sizeOfDocument(this.#unsaved.doc), isNeeded, () => this.#save(lost()));
     this.#restoring = false;
     this.schedule();
   }
@@ -173,6 +173,10 @@ export class LogWriter {
     const [unsaved, sent, refusal] = [this.#unsaved, this.#sent, this.#loaded ? this.#refusal : undefined];
     const upload = new Upload(this.#room, this.#log, unsaved, this.#hooks.failed);
     for (const one of transactions) sent.add(one);
+    // A cached copy has the deletions of the log too.
+    const deletes = ({ own, deletions }: Pending): boolean =>
+      own && !unsaved.stored.ids.has({ insertions: [], deletions });
+    if (transactions.some(deletes)) this.#compactor.noteDeletion();
     this.#inFlight++;
     try {
       if (refusal) await upload.store(transactions, refusal.pause ? undefined : refusal.error);
