@@ -26,7 +26,7 @@ async function load(root) {
   );
   const login = (sub, right) => connect(url, { token: mint(sub, right) });
   const provide = async (sub, right, doc = new Y.Doc(), { name = "doc", ...options } = {}) => {
-    const provider = new HyrouteProvider(await login(sub, right), name, doc, { directLimit: 16, ...options });
+    const provider = new HyrouteProvider(await login(sub, right), name, doc, { store: true, ...options });
     await provider.whenSynced;
     return Object.assign(provider, { text: provider.doc.getText() });
   };
@@ -78,7 +78,10 @@ const closed = next(released, "close");
 await moderator.remove(released.self.id);
 assert.equal((await closed).error.reason, "removed");
 
-// A released Yjs provider syncs behind a read-only one, and serves it.
+// A released Yjs provider with `store` syncs behind a read-only one once there is a log, and shares its edits.
+const creator = await current.provide("anna", writer);
+creator.doc.getMap().set("title", "plan");
+await creator.destroy();
 const first = await current.provide("rita", observer);
 const editor = await old.provide("otto", writer);
 const updated = next(first.doc, "update");
@@ -86,7 +89,7 @@ editor.text.insert(0, "text");
 await updated;
 assert.deepEqual([first.text.toString(), (await current.provide("lars", observer)).text.toString()], ["text", "text"]);
 
-// A released provider confirms changes, and sees a document's new provider at once.
+// A released provider gets a large edit, and sees a document's new provider at once.
 const sees = async ({ awareness }, { doc }, cursor) => {
   while (awareness.getStates().get(doc.clientID)?.cursor !== cursor) await next(awareness, "change");
 };
@@ -101,17 +104,15 @@ successor.awareness.setLocalState({ cursor: "new" });
 editor.awareness.setLocalState({ cursor: "released" });
 await Promise.all([sees(editor, successor, "new"), sees(successor, editor, "released")]);
 
-// A released provider gets a stored document from a current one, which stores the released one's edits.
-const storing = () => current.provide("sara", writer, undefined, { name: "stored", store: true });
+// A released provider opens what a current one has stored, and stores its own edits there.
+const storing = () => current.provide("sara", writer, undefined, { name: "stored" });
 const founder = await storing();
 founder.text.insert(0, "stored");
 await founder.destroy();
 const guest = await old.provide("otto", writer, undefined, { name: "stored" });
 const keeper = await storing();
-while (guest.text.length === 0) await next(guest.doc, "update");
 guest.text.insert(6, " too");
 while (keeper.text.length < 10) await next(keeper.doc, "update");
-await keeper.whenSaved;
 await Promise.all([guest.destroy(), keeper.destroy()]);
 assert.equal((await storing()).text.toString(), "stored too");
 process.exit(0);

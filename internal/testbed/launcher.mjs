@@ -139,14 +139,15 @@ export class Cluster {
   /**
    * Prepares the members, without starting them.
    * @param {string[] | ((index: number) => string[])} flags These override the cluster's own.
+   * @param {Options & { program?: string }} [options] Of each member.
    */
-  static async create(flags) {
+  static async create(flags, options) {
     const cluster = new Cluster();
     const routes = [await freeAddress(), await freeAddress(), await freeAddress()];
     const shared = ["--cluster", routes.join(), "--cluster-secret", randomUUID(), "--metrics", "127.0.0.1:0"];
     for (const [i, route] of routes.entries()) {
       const own = ["--cluster-listen", route, "--listen", await freeAddress(), "--data", join(cluster.#folder, `${i}`)];
-      cluster.nodes.push(new Node([...shared, ...own, ...(Array.isArray(flags) ? flags : flags(i))]));
+      cluster.nodes.push(new Node([...shared, ...own, ...(Array.isArray(flags) ? flags : flags(i))], options));
     }
     return cluster;
   }

@@ -1,5 +1,5 @@
 import * as Y from "yjs";
-import { isScripted } from "../../../internal/testbed/thrower.mjs";
+import { ignoreScripted, isScripted } from "../../../internal/testbed/thrower.mjs";
 import { deletes } from "./stored.mjs";
 import { Tap } from "./tap.mjs";
 
@@ -32,7 +32,7 @@ export class Member {
    * @param {{ content?: Uint8Array, thrower?: import("../../../internal/testbed/thrower.mjs").Thrower }} application
    */
   constructor(number, { version, runtime, reads }, name, options, { content, thrower }) {
-    Object.assign(this, { number, reads, stores: !!options.store });
+    Object.assign(this, { number, reads, stores: options.store, isCurrent: version.name === "current" });
     if (content) Y.applyUpdate(this.doc, content);
     thrower?.watchDocument(this.doc, [this.doc.getText()]);
     this.tap = new Tap(runtime);
@@ -53,6 +53,10 @@ export class Member {
   get snapshot() {
     this.#snapshot ??= Y.snapshot(this.doc);
     return this.#snapshot;
+  }
+
+  moveCursor() {
+    ignoreScripted(() => this.provider.awareness.setLocalStateField("time", performance.now()));
   }
 
   /** @param {Member} other */

@@ -1,5 +1,5 @@
-// One seed: members of any version come, edit and go, often at the same moment. Their documents must become equal, and
-// a join or a leave must cost a current member only a little, however long the document's history is.
+// One seed: members with and without `store` come, edit and go, often at the same moment. Their documents must become
+// equal. A join costs the newcomer the log once, and the others only its cursor. A leave costs less.
 import { setTimeout as sleep } from "node:timers/promises";
 import * as Y from "yjs";
 import { ignoreScripted, Thrower } from "../../../internal/testbed/thrower.mjs";
@@ -10,10 +10,8 @@ import { contains } from "./stored.mjs";
 const maxMembers = 8;
 const hangTime = 90_000;
 const pollTime = 40;
-// A newcomer asks one more member after this time, then after twice that, and so on.
-const firstAnswerTimeout = 3000;
-// In bytes for each member: greetings, a comparison of digests, and an edit made meanwhile.
-const cost = { greeting: 350, comparison: 1200, edit: 250 };
+// In bytes that a provider is given: an awareness state, and an entry with one edit.
+const cost = { cursor: 30, edit: 40 };
 
 /** @typedef {{ version: import("./versions.mjs").Version, runtime: import("hyroute").Runtime, reads?: boolean }} Client */
 
@@ -26,6 +24,10 @@ export class Crowd {
   #delivered = [];
   /** Also of the members that are gone. @type {import("./tap.mjs").Tap[]} */
   #taps = [];
+  /** Those that may open the document now. @type {Client[]} */
+  #clients;
+  /** The log was on the node's disk when the documents were last equal. */
+  #wasStored = false;
   #dice;
 
   /** @param {number} seed @param {Client[]} clients */
@@ -36,21 +38,23 @@ export class Crowd {
     this.thrower = new Thrower(seed, seed % 2 === 0 ? 0 : 15);
     this.storeChance = dice.pick([0, 0, 50, 100, 100]);
     this.secret = dice.chance(15) ? `the secret of seed ${seed}` : undefined;
-    const mixed = dice.chance(70);
-    this.clients = clients.filter(({ version }) => version.name === "current" || mixed);
+    this.#clients = clients.filter(({ version }) => version.name === "current");
+    this.releases = dice.chance(70) ? clients.filter(({ version }) => version.name !== "current") : [];
   }
 
-  /** The part without faults of the network, in which each message can be counted. */
+  /** The part without faults of the network. */
   async begin() {
-    const founder = this.#open(this.#dice.pick(this.clients.filter(({ reads }) => !reads)), original);
+    const founder = this.#open(this.#dice.pick(this.#clients.filter(({ reads }) => !reads)), { content: original });
     await this.#until("other", () => founder.provider.synced);
     for (let i = 0; i < 3; i++) this.#open();
-    await this.#settle();
-    for (let i = 0; i < 3; i++) {
+    await this.#converge();
+    for (let i = 0; i < 4; i++) {
+      if (i === 2) await this.#measure();
+      // A released provider shares a document only through a stored log.
+      if (i === 2 && this.#isStored) this.#clients.push(...this.releases);
       await this.act(1);
-      await this.#settle();
+      await this.#converge();
     }
-    await this.#measure();
   }
 
   /** Takes some bursts of steps. In each, one member that has the document stays. @param {number} bursts */
@@ -58,7 +62,6 @@ export class Crowd {
     for (let i = 0; i < bursts; i++) {
       const anchor = this.#dice.pick(this.#members.filter((one) => one.hasOriginal && !one.reads));
       const steps = [];
-      for (const member of this.#members) member.tap.lag = this.#dice.pick([0, 0, 0, 5, 40]);
       for (let left = 2 + this.#dice.below(5); left > 0; left--) {
         const step = this.#step(anchor);
         step.catch(() => undefined); // it is awaited below
@@ -70,14 +73,19 @@ export class Crowd {
     }
   }
 
-  /** The node may have died with the last edits of a member that has left. */
+  /** A temporary log may have ended with the last edits of a member that has left. */
   async finish() {
-    this.#delivered = [];
+    if (!this.#wasStored) this.#delivered = [];
     await this.#converge();
   }
 
   abandon() {
     for (const { doc } of this.#members) doc.destroy();
+  }
+
+  /** Whether all members read a log that is on the node's disk. */
+  get #isStored() {
+    return this.#members.every(({ tap }) => tap.log.info.id !== 0 && !tap.log.temporary);
   }
 
   /** @param {Member} anchor */
@@ -87,14 +95,13 @@ export class Crowd {
     else if (kind < 60 || member === anchor) this.#edit(member, 2);
     else if (kind < 72) await this.#reconnect(member);
     else if (kind < 88 || !member.provider.synced) await this.#close(member);
-    else await this.#kill(member, anchor);
+    else await this.#kill(member);
   }
 
-  /** @param {Client} client @param {Uint8Array} [content] */
-  #open(client = this.#dice.pick(this.clients), content = undefined) {
-    const store = this.#dice.chance(this.storeChance);
-    const options = { directLimit: this.#dice.pick([0, 16]), ...(store && { store }) };
-    if (this.secret) options.secret = this.secret;
+  /** @param {Client} client @param {{ content?: Uint8Array, store?: boolean }} page */
+  #open(client = this.#dice.pick(this.#clients), { content, store = this.#dice.chance(this.storeChance) } = {}) {
+    store ||= client.version.name !== "current";
+    const options = { store, secret: this.secret };
     const thrower = client.version.name === "current" ? this.thrower : undefined;
     const member = new Member(this.#taps.length, client, `crowd.${this.seed}`, options, { content, thrower });
     this.#members.push(member);
@@ -128,22 +135,16 @@ export class Crowd {
     this.#members = this.#members.filter((other) => other !== member);
     this.#edit(member, this.#dice.below(2));
     await member.provider.destroy();
-    // What is only in the log reaches nobody if no member reads that.
-    const isShared = !member.stores || this.storeChance === 100;
-    if (isShared && member.provider.hasUnsyncedChanges === false) this.#delivered.push(...member.edits);
+    if (!member.provider.hasUnsyncedChanges) this.#delivered.push(...member.edits);
     member.doc.destroy();
   }
 
-  /** Its last edit reaches only one member. @param {Member} member @param {Member} anchor */
-  async #kill(member, anchor) {
-    const others = this.#members.filter((one) => one !== member && one.provider.synced && !one.reads);
-    const remover = others[0];
+  /** Its last edit may be on its way. @param {Member} member */
+  async #kill(member) {
+    const remover = this.#members.find((one) => one !== member && one.provider.synced && !one.reads);
     if (!remover) return;
-    const witness = this.#dice.pick(others);
-    this.trace.push(`${member.number} dies, heard by ${witness.number}`);
+    this.trace.push(`${member.number} dies`);
     this.#members = this.#members.filter((other) => other !== member);
-    this.lostEdits ||= witness !== anchor;
-    member.tap.onlyTo = witness.tap.room.self.id;
     this.#edit(member, 1);
     await sleep(this.#dice.pick([0, 30]));
     // The remover may be leaving, or cut off from the node.
@@ -152,88 +153,92 @@ export class Crowd {
     member.doc.destroy();
   }
 
-  // It must not leave by itself, which would say that all have its messages.
+  // It must not leave by itself, which would hand its edits over.
   async #removeLater({ tap }) {
-    const { runtime } = this.clients.find(({ version, reads }) => version.name === "current" && !reads);
+    const { runtime } = this.#clients.find(({ reads }) => !reads);
     const room = await runtime.join(tap.room.name, { secret: this.secret, persist: true });
     await room.remove(tap.room.self.id);
     await room.leave();
   }
 
   async #measure() {
-    for (const member of this.#members) member.tap.lag = 0;
-    for (const member of this.#members) if (member.stores && !member.reads) await member.provider.whenSaved;
-    const client = this.#dice.pick(this.clients.filter(({ version }) => version.name === "current"));
+    const present = [...this.#members];
+    // A log may still be replaced by a stored one, or have entries that change nothing.
+    const isStoredIfWanted = () => this.#isStored || !present.some(({ stores, reads }) => stores && !reads);
+    const isSaved = () => present.every(({ provider }) => !provider.hasUnsyncedChanges);
+    await this.#until(
+      "other",
+      () => isStoredIfWanted() && isSaved() && new Set(present.map(({ tap }) => tap.read)).size === 1,
+    );
     const edits = this.#dice.pick([0, 6]);
-    const start = performance.now();
-    const joining = await this.#costOf(async () => {
-      this.#open(client);
-      for (let i = 0; i < edits; i++) {
-        this.#edit(this.#dice.pick(this.#members.slice(0, -1)), 1);
-        await sleep(10);
-      }
-    });
-    const sources = 1 + Math.floor(Math.log2(1 + (performance.now() - start) / firstAnswerTimeout));
-    // With storage, the document comes from the log.
-    const copies = this.storeChance === 100 ? 0 : sources;
-    const each = cost.greeting + edits * cost.edit + (edits > 0 ? cost.comparison : 0);
-    const { length } = Y.encodeStateAsUpdate(this.#members[0].doc);
-    this.#checkCost("join", joining, copies * length + sources * cost.comparison, each);
+    const sizeOf = ({ tap: { log } }) => log.info.snapshotBytes + log.info.entryBytes;
+    const sizeBefore = sizeOf(present[0]);
+    for (const { tap } of present) tap.bytes = 0;
+    // With `store`, it would have a temporary log replaced.
+    const newcomer = this.#open(undefined, this.#isStored ? {} : { store: false });
+    for (let i = 0; i < edits; i++) {
+      this.#edit(this.#dice.pick(present), 1);
+      await sleep(10);
+    }
+    await this.#converge();
+    // The last edit of a member that has died may still arrive, and the log may have been compacted meanwhile.
+    const entries = (edits + 1) * cost.edit;
+    this.#checkCost("join", present, cost.cursor + entries);
+    this.#checkCost(
+      "join",
+      [newcomer],
+      Math.max(sizeBefore, sizeOf(newcomer)) + present.length * cost.cursor + entries,
+    );
 
     const candidates = this.#members.filter((one) => this.#members.some((other) => other !== one && !other.reads));
     const leaver = this.#dice.pick(candidates);
-    // An older member may be the hub, with something left to pass on.
-    const isNoticeOnly = leaver === this.#members.at(-1);
     this.trace.push(`${leaver.number} leaves quietly`);
     this.#members = this.#members.filter((other) => other !== leaver);
-    const leaving = await this.#costOf(() => leaver.provider.destroy());
+    for (const { tap } of this.#members) tap.bytes = 0;
+    await leaver.provider.destroy();
     leaver.doc.destroy();
-    this.#checkCost("leave", leaving, 0, isNoticeOnly ? cost.greeting : 2 * cost.comparison);
+    await this.#converge();
+    this.#checkCost("leave", this.#members, cost.cursor);
   }
 
   get #disturbed() {
     return this.#taps.some(({ disturbed }) => disturbed);
   }
 
-  /** @param {() => Promise<void>} action */
-  async #costOf(action) {
-    for (const { tap } of this.#members) tap.bytes = 0;
-    await action();
-    await this.#settle();
-    return this.#members.reduce((sum, { tap }) => sum + tap.bytes, 0);
+  /** @param {"join" | "leave"} rule @param {Member[]} members @param {number} limit */
+  #checkCost(rule, members, limit) {
+    const costly = members.find(({ tap }) => tap.bytes > limit);
+    if (costly && !this.#disturbed)
+      throw new Breach(rule, `a ${rule} costs ${costly.number} ${costly.tap.bytes} bytes; the limit is ${limit}`);
   }
 
-  /** @param {"join" | "leave"} rule @param {number} bytes @param {number} once @param {number} each */
-  #checkCost(rule, bytes, once, each) {
-    const count = this.#members.length;
-    const limit = once + count * each;
-    if (bytes > limit && !this.#disturbed)
-      throw new Breach(rule, `a ${rule} costs ${bytes} bytes with ${count} members; the limit is ${limit}`);
-  }
-
-  async #settle() {
-    await this.#converge();
-    await this.#until("other", () => {
-      const taps = this.#members.map(({ tap }) => tap);
-      return this.#disturbed || taps.every((tap) => tap.isQuiet(taps));
-    });
-  }
-
-  /** A reader may keep an edit that died with its author. */
+  /** A reader may keep an edit that ended with a temporary log, or with its released author. */
   async #converge() {
     const members = this.#members;
     const writers = members.filter(({ reads }) => !reads);
+    const current = members.filter(({ isCurrent }) => isCurrent);
     const clients = members.map(({ doc }) => doc.clientID);
     const hasAll = (member) => writers.every((writer) => member.hasAllOf(writer));
-    const seesAll = ({ provider }) => clients.every((client) => provider.awareness.getStates().has(client));
-    const isConfirmed = ({ provider }) => writers.length < 2 || !provider.hasUnsyncedChanges;
+    const seesAll = ({ provider: { awareness } }) =>
+      awareness.getStates().size === clients.length && clients.every((client) => awareness.getStates().has(client));
+    const isConfirmed = ({ provider }) => !provider.hasUnsyncedChanges;
     await this.#until("other", () => members.every(({ provider }) => provider.synced));
     await this.#until("equal", () => members.every(hasAll));
-    await this.#until("equal", () => this.lostEdits || this.#disturbed || contains(writers[0].doc, this.#delivered));
-    await this.#until("equal", () => members.every(seesAll));
+    await this.#until(
+      "equal",
+      () => (this.#disturbed && !this.#wasStored) || contains(writers[0].doc, this.#delivered),
+    );
+    await this.#until("equal", () => current.every(seesAll));
+    // The node keeps no cursors for a released newcomer, which sees each one when it moves.
+    await this.#until("equal", () => {
+      if (members.every(seesAll)) return true;
+      for (const member of current) member.moveCursor();
+      return false;
+    });
     await this.#until("told", () => writers.every(isConfirmed));
     const odd = members.flatMap(({ errors }) => errors).find((error) => error !== "undelivered");
     if (odd) throw new Breach("other", `a member got ${odd}`);
+    this.#wasStored ||= this.#isStored;
   }
 
   /** @param {Breach["rule"]} rule @param {() => boolean} condition */

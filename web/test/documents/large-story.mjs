@@ -1,5 +1,5 @@
 // One seed of the model of large documents. A member's link carries the document at most once, and after that only what
-// has changed. Edits are saved within seconds, also during a compaction.
+// has changed, and snapshots at a bounded rate. Edits are saved within seconds, also during a compaction.
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as Y from "yjs";
@@ -13,9 +13,14 @@ const hangTime = 180_000;
 const keyInterval = 200;
 // In milliseconds. The snapshot of most documents here takes longer on a mobile link.
 const maxSaveTime = 6000;
-// In bytes: a step's logins, greetings, heartbeats and comparisons; one key as a message and in an entry, with their
-// acknowledgements; the header of a small entry.
-const cost = { step: 25_000, key: 600, entry: 80 };
+// In bytes: a login and a join; a step's heartbeats and claims of turns; one key in its entry, with the acknowledgement;
+// the header of a small entry.
+const cost = { visit: 8000, step: 4000, key: 150, entry: 80 };
+// What snapshots after deletions may cost, in bytes per millisecond. A newcomer takes the last one to be 8 s old.
+const cleaningRate = 2;
+const assumedAge = 8000;
+// In bytes. A member that leaves after its own deletion cleans such a document at once.
+const maxCleanedOnLeaving = 256 << 10;
 // What framing adds to a large transfer.
 const overhead = 1.1;
 
@@ -30,8 +35,15 @@ export class LargeStory {
   #truth = new Y.Doc();
   /** @type {Map<Visitor, Budget>} */
   #budgets = new Map();
-  /** The snapshots of all members. @type {{ visitor: Visitor, step: number, done: Promise<unknown> }[]} */
+  /**
+   * The snapshots of all members. `replaces` names the log and its previous snapshot.
+   * @type {{ visitor: Visitor, replaces: string, done: Promise<unknown> }[]}
+   */
   #snapshots = [];
+  /** When the log began, or its last snapshot did. */
+  #compactedAt = 0;
+  /** Those that have deleted something during their visit, and have not used that to clean. @type {Set<Visitor>} */
+  #deleters = new Set();
   /** @type {Breach | undefined} */
   #breach;
   #dice;
@@ -84,6 +96,7 @@ export class LargeStory {
     return dice.pick([
       ["all type", () => this.#type(10)],
       ["all type past a compaction", () => this.#typeThroughCompaction()],
+      ["the log is lost", () => this.#loseLog()],
       [`${who} returns, cache: ${cache}`, () => this.#revisit(visitor, cache)],
       [`${who} is offline: ${work}`, () => this.#goOffline(visitor, work)],
     ]);
@@ -123,17 +136,44 @@ export class LargeStory {
     }
   }
 
-  /** One member compacts, when the entries have cost about as much. @param {Visitor} visitor @param {number} size */
+  /**
+   * One member compacts: when the entries have cost about as much, or for deleted content at the bounded rate.
+   * @param {Visitor} visitor @param {number} size @param {Promise<unknown>} done
+   */
   #noteSnapshot(visitor, size, done) {
-    const step = this.trace.length;
-    const rivals = this.#snapshots.filter((other) => other.step === step && other.visitor.version === current);
-    this.#snapshots.push({ visitor, step, done });
+    const { id, entries, entryBytes, snapshotBytes } = visitor.log.info;
+    const replaces = `${id} ${visitor.log.start}`;
+    const hasRival = this.#snapshots.some((other) => other.replaces === replaces && other.visitor.version === current);
+    const age = Math.round(performance.now() - this.#compactedAt);
+    this.#snapshots.push({ visitor, replaces, done });
     if (visitor.version !== current) return;
-    const { entries, entryBytes } = visitor.log.info;
-    if (entries * cost.entry + entryBytes < size)
-      this.#breach ??= new Breach("bytes", `a snapshot of ${size} bytes has replaced only ${entries} entries`);
-    if (rivals.length > 0) this.#breach ??= new Breach("twice", "two members have compacted");
+    this.#compactedAt = performance.now();
     this.#allow([visitor], { up: size, down: size / 50 });
+    if (!visitor.provider && size <= maxCleanedOnLeaving && this.#deleters.delete(visitor)) return;
+    const isOutgrown = entries * cost.entry >= size || overhead * (snapshotBytes + entryBytes) >= 2 * size;
+    if (!isOutgrown && size > overhead * cleaningRate * (age + assumedAge))
+      this.#breach ??= new Breach("bytes", `a snapshot of ${size} bytes follows ${entries} entries in ${age} ms`);
+    if (hasRival) this.#breach ??= new Breach("twice", "two members have compacted");
+  }
+
+  /** Every member could store the document again. One does, and all read that. */
+  async #loseLog() {
+    const members = this.#present.filter(({ version }) => version === current);
+    const { length } = Y.encodeStateAsUpdate(this.#truth);
+    const restorers = new Set();
+    for (const member of members) member.appends = (size) => size > length / 10 && restorers.add(member);
+    const lost = members.map(({ provider }) => until(provider, "saved", () => !provider.saved));
+    this.#compactedAt = performance.now();
+    const room = await this.backend.join(`${this.name}.yjs`, { secret: this.secret, persist: true });
+    await (await room.openLog({ live: false, deadline: Infinity })).delete();
+    await room.leave();
+    await Promise.all(lost);
+    await this.#settle();
+    if (restorers.size > 1) throw new Breach("twice", `${restorers.size} members have restored the log`);
+    this.#allow([...restorers], { up: length });
+    // A released member does not take turns with the others.
+    const copies = restorers.size + this.#present.length - members.length;
+    this.#allow(members, { up: (copies * length) / 50, down: copies * length });
   }
 
   /** Stores a text with a history, and then a drawn number of saves. */
@@ -142,6 +182,7 @@ export class LargeStory {
     const text = doc.getText();
     text.insert(0, randomBytes(this.size / 2).toString("hex"));
     for (let i = 0; i < 1500; i++) text.delete(this.#dice.below(text.length - 3), 3);
+    this.#compactedAt = performance.now();
     await this.#append([Y.encodeStateAsUpdate(doc)]);
     await this.#save(this.#dice.pick([0, 900, this.size / 100]));
   }
@@ -177,6 +218,7 @@ export class LargeStory {
   /** @param {Visitor} visitor @param {boolean} loads Whether it needs the whole document. */
   async #visit(visitor, loads, page = {}) {
     const provider = await visitor.open(page);
+    this.#allow([visitor], { up: cost.visit, down: cost.visit });
     provider.doc.on("update", (update, origin) => origin === null && Y.applyUpdate(this.#truth, update));
     const before = this.#logSize();
     await provider.whenSynced;
@@ -193,16 +235,17 @@ export class LargeStory {
     const count = keys * typists.length;
     this.#allow(this.#visitors, { up: count * cost.key, down: count * cost.key });
     for (let key = 0; key < keys; key++) {
-      for (const typist of typists) typist.edit((doc) => this.#press(doc.getText()));
+      for (const typist of typists) typist.edit((doc) => this.#press(typist, doc.getText()));
       await sleep(keyInterval);
     }
   }
 
-  /** @param {Y.Text} text */
-  #press(text) {
+  /** @param {Visitor} typist @param {Y.Text} text */
+  #press(typist, text) {
     const at = this.#dice.below(text.length);
-    if (this.#dice.chance(15)) text.delete(at, 1);
-    else text.insert(at, "k");
+    if (!this.#dice.chance(15)) return text.insert(at, "k");
+    text.delete(at, 1);
+    this.#deleters.add(typist);
   }
 
   async #typeThroughCompaction() {
@@ -218,8 +261,9 @@ export class LargeStory {
   /** @param {Visitor} visitor @param {"whole" | "edited" | "older" | "late"} kind */
   async #revisit(visitor, kind) {
     const older = visitor.cache.copy;
-    const snapshots = this.#snapshots.length;
     await visitor.close();
+    const snapshots = this.#snapshots.length;
+    this.#deleters.delete(visitor);
     this.#check(visitor);
     await this.#type(5);
     await this.#settle();
@@ -270,6 +314,7 @@ export class LargeStory {
       await Promise.all(others.map((other) => isGone(other.provider)));
     }
     router.up = true;
+    this.#allow([visitor], { up: cost.visit, down: cost.visit });
     await until(provider, "saved", () => provider.saved);
     if (this.#snapshots.length > snapshots) this.#allow([visitor], { down: size });
   }
@@ -285,6 +330,7 @@ export class LargeStory {
       else text.insert(at++, "etaoin shrdlu"[i % 13]);
     }
     const size = Math.max(0, Y.encodeStateAsUpdate(doc).length - before);
+    this.#deleters.add(visitor);
     this.#allow([visitor], { up: size });
     this.#allow(this.#visitors, { down: size });
   }

@@ -15,14 +15,14 @@ const outage = 5500;
 const startInterval = 500;
 
 /** @typedef {{ seed: number, rule: string, text: string }} Finding */
-/** @typedef {{ rateLimit?: boolean, releases?: import("./versions.mjs").Version[] }} Options */
+/** @typedef {{ rateLimit?: boolean, cluster?: boolean, releases?: import("./versions.mjs").Version[] }} Options */
 
 /**
  * Tests the guarantees of storage. A seed fixes its steps, but not how they interleave with the node and the other seeds.
  * @type {(first: number, count: number, options?: Options) => Promise<Finding[]>}
  */
-export async function runSeeds(first, count, { rateLimit = true, releases = [] } = {}) {
-  const site = await Site.open(rateLimit ? { messagesPerSecond: 40 + 4 * count } : {});
+export async function runSeeds(first, count, { rateLimit = true, cluster = false, releases = [] } = {}) {
+  const site = await Site.open({ cluster, messagesPerSecond: rateLimit ? 40 + 4 * count : undefined });
   const several = (count, ...login) => Promise.all(Array.from({ length: count }, () => site.connect(...login)));
   const breaches = [];
   try {
@@ -36,16 +36,24 @@ export async function runSeeds(first, count, { rateLimit = true, releases = [] }
     const stories = new Set(Array.from({ length: count }, (_, i) => new Story(first + i, site, pool)));
     const each = (action) => forEach(stories, breaches, action);
     const act = (story) => story.act(stepsPerAct);
+    // The node dies when the first seed is through.
+    const interrupt = async (works) => {
+      await Promise.allSettled(works.slice(0, 1));
+      await site.kill();
+      await site.start();
+    };
+    const withCrashes = (works) =>
+      Promise.all([...works, cluster ? interrupt(works) : site.crashDuring(Promise.all(works))]);
 
-    await site.crashDuring(Promise.all(each((story) => story.begin().then(() => act(story)))));
-    site.backUp();
+    await withCrashes(each((story) => story.begin().then(() => act(story))));
+    if (!cluster) site.backUp();
     const interrupted = each(act);
-    await Promise.allSettled(interrupted.slice(0, 1));
-    await site.kill();
-    await site.start();
-    await site.crashDuring(Promise.all(interrupted));
-    await site.restore();
-    await site.crashDuring(Promise.all(each((story) => act(story).then(() => story.finish()))));
+    await interrupt(interrupted);
+    await withCrashes(interrupted);
+    if (!cluster) await site.restore();
+    await withCrashes(each((story) => act(story).then(() => story.saveAll())));
+    await Promise.all(each((story) => story.checkCleaning()));
+    await withCrashes(each((story) => story.finish()));
     for (const story of stories) story.abandon();
   } finally {
     await site.close();

@@ -2,12 +2,13 @@
 // Usage: node test/documents/run.mjs [--only storage|crowds|links|large] [--release DIRECTORY]
 //   [--batch N] [--width N] SEEDS [FIRST_SEED]
 // A batch of seeds runs side by side. With less than a core, 100 of them miss the clients' deadlines; use 20.
+// For `storage`, every fourth batch has a rate limit, from the first on, and every third a cluster, from the second on.
 // Of the seeds with slow links, `width` run at once. Each takes about a minute, and 30 of them most of a core.
 // A third as many run with large documents.
 import { parseArgs } from "node:util";
 import { exceptions } from "../../../internal/testbed/thrower.mjs";
 import { runCrowds, runLarge, runLinks, runSeeds } from "./model.mjs";
-import { kills, stages } from "./site.mjs";
+import { faults, kills, stages } from "./site.mjs";
 import { chats } from "./slow-story.mjs";
 import { loadRelease } from "./versions.mjs";
 
@@ -44,8 +45,9 @@ function show({ seed, rule, text }) {
 for (let done = 0; done < seeds && runs.length > 0; done += batch) {
   const count = Math.min(batch, seeds - done);
   const rateLimit = done % (4 * batch) === 0;
+  const cluster = done % (3 * batch) === batch;
   const breaches = [];
-  for (const run of runs) breaches.push(...(await run(first + done, count, { rateLimit, releases })));
+  for (const run of runs) breaches.push(...(await run(first + done, count, { rateLimit, cluster, releases })));
   for (const breach of breaches) show(breach);
   console.log(`${done + count} seeds, breaches: ${JSON.stringify(byRule)}`);
 }
@@ -71,6 +73,7 @@ if ((flags.only ?? "large") === "large") {
   console.log(`${count} seeds with large documents, breaches: ${JSON.stringify(byRule)}`);
 }
 if (stages.length > 0) console.log(`kills while moving logs: ${JSON.stringify(kills)}`);
+if (faults.failovers > 0) console.log(`failovers: ${faults.failovers}`);
 console.log(`exceptions of callbacks: ${JSON.stringify(exceptions)}`);
 const missedStage = seeds >= seedsForAllStages && runs.includes(runSeeds) && Object.values(kills).includes(0);
 const missed = missedStage || (seeds > 1 && runs.length > 0 && exceptions.logged === 0);

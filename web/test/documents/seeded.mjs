@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 export class Breach extends Error {
   /**
    * @param {"saved" | "fits" | "told" | "own" | "equal" | "join" | "leave" | "removed" | "gap" | "socket" | "twice" |
-   *   "bytes" | "wait" | "other"} rule
+   *   "bytes" | "wait" | "clean" | "other"} rule
    * @param {string} text
    */
   constructor(rule, text) {

@@ -3,7 +3,8 @@ import { cpSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { freePort, Node } from "../../../internal/testbed/launcher.mjs";
+import { fileURLToPath } from "node:url";
+import { Cluster, freeAddress, Node } from "../../../internal/testbed/launcher.mjs";
 import { startRouter } from "../../../internal/testbed/router.mjs";
 import { current } from "./versions.mjs";
 
@@ -11,11 +12,13 @@ import { current } from "./versions.mjs";
 export const limits = { log: 64 << 10, quota: 32 << 10 };
 
 const crashesPerAct = 3;
+const command = fileURLToPath(new URL("../../../bin/hyroute", import.meta.url));
 
 /** With `CRASH_STAGES`, the command offloads logs at once, and kills itself at the stage that a file names. */
 export const stages = process.env.CRASH_STAGES?.split(" ") ?? [];
 /** How often a node was killed at each stage. @type {Record<string, number>} */
 export const kills = Object.fromEntries(stages.map((stage) => [stage, 0]));
+export const faults = { failovers: 0 };
 
 /** @typedef {Awaited<ReturnType<typeof startRouter>>} Router */
 
@@ -24,37 +27,48 @@ export class Site {
   restores = 0;
   #folder = mkdtempSync(join(tmpdir(), "hyroute-documents-"));
   #key = randomUUID();
-  #port = 0;
-  /** @type {Node} */
+  /** Of each node. @type {string[]} */
+  #ports = [];
+  /** Only a single node is backed up, or dies while it moves logs. @type {Node | undefined} */
   #node;
+  /** @type {Cluster | undefined} */
+  #cluster;
   /** Each router, with the function that stops it. @type {Map<Router, () => void>} */
   #routers = new Map();
   /** @type {Map<import("hyroute").Runtime, import("./versions.mjs").Version>} */
   #runtimes = new Map();
 
-  /** @param {{ messagesPerSecond?: number }} rate The limit of each connection. */
-  static async open(rate = {}) {
+  /** @param {{ messagesPerSecond?: number, cluster?: boolean }} options The rate is the limit of each connection. */
+  static async open({ messagesPerSecond, cluster } = {}) {
     const site = new Site();
+    const rate = messagesPerSecond && { perConnection: { messagesPerSecond } };
     const config = {
       auth: { jwt: { secret: site.#key } },
-      limits: { perUser: { storage: limits.quota }, ...(rate.messagesPerSecond && { perConnection: rate }) },
+      limits: { perUser: { storage: limits.quota }, ...rate },
       users: [{ name: "owner", storage: "64GiB" }],
       roomLogs: [{ match: "small.#", maxBytes: limits.log }],
     };
     writeFileSync(join(site.#folder, "node.yaml"), JSON.stringify(config));
-    site.#port = await freePort();
-    const files = ["--config", join(site.#folder, "node.yaml"), "--data", join(site.#folder, "data")];
-    site.#node = new Node(["--listen", `127.0.0.1:${site.#port}`, ...files, "--no-web"]);
+    const flags = ["--config", join(site.#folder, "node.yaml"), "--no-web"];
+    // The program that kills itself has no metrics, which tell the owner of the logs.
+    if (cluster) site.#cluster = await Cluster.create(flags, stages.length > 0 ? { program: command } : {});
+    else site.#node = new Node(["--listen", await freeAddress(), "--data", join(site.#folder, "data"), ...flags]);
     await site.start();
+    site.#ports = (site.#cluster?.nodes ?? [site.#node]).map(({ url }) => new URL(url).port);
     return site;
   }
 
-  start() {
-    return this.#node.start();
+  async start() {
+    await (this.#cluster ?? this.#node).start();
+    await this.#cluster?.awaitCopies();
   }
 
-  kill() {
-    return this.#node.kill();
+  /** In a cluster, it kills the owner of the logs, and waits until another node has taken over. */
+  async kill() {
+    if (!this.#cluster) return this.#node.kill();
+    await this.#cluster.kill(await this.#cluster.owner());
+    await this.#cluster.owner();
+    faults.failovers++;
   }
 
   /**
@@ -105,7 +119,8 @@ export class Site {
   /** Starts a router to the node. @param {{ uplink?: object, downlink?: object }} shapes Fields of its links. */
   async route({ uplink, downlink }) {
     const stops = [];
-    const router = await startRouter({ name: "the model of documents", after: (stop) => stops.push(stop) }, this.#port);
+    const port = this.#ports[this.#routers.size % this.#ports.length];
+    const router = await startRouter({ name: "the model of documents", after: (stop) => stops.push(stop) }, port);
     this.#routers.set(router, stops[0]);
     Object.assign(router.uplink, uplink);
     Object.assign(router.downlink, downlink);
@@ -127,7 +142,8 @@ export class Site {
     let calls = 0;
     const nextToken = () => (++calls <= refusals ? forged : token);
     if (uplink) router = await this.route({ uplink: { rate: 1000 * uplink } });
-    const runtime = await version.connect(`ws://${router?.address ?? `127.0.0.1:${this.#port}`}/ws`, {
+    const addresses = router ? [router.address] : this.#ports.map((port) => `127.0.0.1:${port}`);
+    const runtime = await version.connect(addresses.map((address) => `ws://${address}/ws`).join(), {
       module: version.module,
       token: refusals > 0 ? nextToken : token,
       encryption: encrypted ? "prefer" : "off",
@@ -161,7 +177,7 @@ export class Site {
   }
 
   async close() {
-    await this.kill();
+    await (this.#cluster?.close() ?? this.kill());
     await Promise.all([...this.#runtimes.keys()].map((runtime) => runtime.close()));
     for (const stop of this.#routers.values()) stop();
     rmSync(this.#folder, { recursive: true, maxRetries: 5 });

@@ -10,6 +10,8 @@ const rates = [8000, 8000, 16_000, 50_000, 100_000];
 const roundTrips = [0, 100, 600, 1500];
 const buffers = [16 << 10, 64 << 10, 1 << 20];
 const maxOverhead = 1.2;
+// Of an edit, with the acknowledgements and the chat meanwhile.
+const maxCopies = 1.3;
 const chatInterval = 2500;
 const hangTime = 240_000;
 // As in the Go model of slow links, a few small messages may be late while senders adapt, and none by more than this.
@@ -36,11 +38,12 @@ export class SlowStory {
     const dice = new Dice(`links ${seed}`);
     this.#dice = dice;
     this.seed = seed;
-    const options = { store: dice.chance(50), directLimit: dice.pick([0, 0, 16]) };
+    const options = { store: dice.chance(50) };
     const count = dice.pick([2, 3, 3]);
     const surelySlow = dice.below(count);
     this.#clients = Array.from({ length: count }, (_, i) => this.#drawClient(i === surelySlow || dice.chance(30)));
-    if (dice.chance(30) && releases.length > 0) this.#clients[0].version = dice.pick(releases);
+    // A released provider shares a document only through a stored log. As the founder, it begins that.
+    if (dice.chance(50) && options.store && releases.length > 0) this.#clients[0].version = dice.pick(releases);
     // The slowest link needs longer for the document than any timer lasts.
     const slowest = Math.min(...this.#clients.flatMap(({ uplink, downlink }) => [uplink, downlink].map(rateOf)));
     this.#size = slowest * (7 + dice.below(4));
@@ -59,17 +62,11 @@ export class SlowStory {
     const [founder, ...others] = this.#clients.keys();
     await this.#step("connect", (team) => team.connect());
     await this.#step(`open ${founder}`, (team) => team.open([founder]));
-    await this.#transfer(`${founder} pastes`, (team) => team.paste(founder, this.#size));
-    // It uploads the edit for the log, and for nobody else.
-    const [{ members, options }] = this.#teams;
-    const copies = members[founder].router.uplink.bytes / this.#size;
-    if (copies > Number(options.store) + 0.75)
-      throw new Breach("twice", `a lone member has uploaded ${copies.toFixed(1)} times its edit`);
+    await this.#paste(founder);
 
     const groups = this.#dice.chance(40) ? [others] : others.map((one) => [one]);
     for (const group of groups) await this.#transfer(`open ${group}`, (team) => team.open(group));
-    const author = this.#dice.below(this.#clients.length);
-    await this.#transfer(`${author} pastes`, (team) => team.paste(author, this.#size));
+    await this.#paste(this.#dice.below(this.#clients.length));
     // A copy that was sent in vain would come before these.
     await this.#transfer("all type", (team) => team.typeEverywhere());
     this.#checkBytes();
@@ -92,6 +89,16 @@ export class SlowStory {
       [up, down],
     ]);
     return { version: current, uplink: { rate: uplink, delay, buffer }, downlink: { rate: downlink, delay, buffer } };
+  }
+
+  /** A member uploads its edit once, however many others there are. @param {number} author */
+  async #paste(author) {
+    const { uplink } = this.#teams[0].members[author].router;
+    const before = uplink.bytes;
+    await this.#transfer(`${author} pastes`, (team) => team.paste(author, this.#size));
+    const copies = (uplink.bytes - before) / this.#size;
+    if (copies > maxCopies && this.#clients[author].version === current)
+      throw new Breach("twice", `${author} has uploaded ${copies.toFixed(1)} times its edit`);
   }
 
   /**

@@ -2,10 +2,15 @@
 import * as Y from "yjs";
 
 /**
- * Loads a document from its log alone, because a provider would also get what the other members have.
+ * Loads a document from its log, without a provider.
  * @type {(runtime: import("hyroute").Runtime, name: string, secret?: string) => Promise<Y.Doc>}
  */
 export async function loadStored(runtime, name, secret) {
+  return merge(await readUpdates(runtime, name, secret));
+}
+
+/** @type {(runtime: import("hyroute").Runtime, name: string, secret?: string) => Promise<Uint8Array[]>} */
+export async function readUpdates(runtime, name, secret) {
   const room = await runtime.join(`${name}.yjs`, { secret, persist: true });
   try {
     const log = await room.openLog({ live: false, deadline: Infinity });
@@ -16,7 +21,7 @@ export async function loadStored(runtime, name, secret) {
           if (type === "gap") throw new Error("the log has a gap");
           if (value) updates.push(value);
         }
-        return merge(updates);
+        return updates;
       } catch (error) {
         if (error.reason !== "log-lost") throw error;
       }
@@ -33,6 +38,21 @@ export function merge(updates) {
     for (const update of updates) Y.applyUpdate(doc, update);
   });
   return doc;
+}
+
+/**
+ * Describes the texts and binary values that some updates hold, although the document that they make up does not.
+ * @type {(updates: Uint8Array[]) => string[]}
+ */
+export function deletedContentIn(updates) {
+  const deleted = Y.createDeleteSetFromStructStore(merge(updates).store);
+  const isDeleted = ({ id, length }) =>
+    deleted.clients.get(id.client)?.some(({ clock, len }) => clock < id.clock + length && id.clock < clock + len);
+  return updates
+    .flatMap((update) => Y.decodeUpdate(update).structs)
+    .filter(({ content }) => content instanceof Y.ContentString || content instanceof Y.ContentBinary)
+    .filter(isDeleted)
+    .map(({ content }) => content.str ?? `${content.content.length} bytes`);
 }
 
 /**

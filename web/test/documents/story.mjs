@@ -1,9 +1,11 @@
 // One seed: a document, its members, their random steps, and the rules of docs/yjs.md#guarantees.
+import { setTimeout as sleep } from "node:timers/promises";
 import * as Y from "yjs";
 import { ignoreScripted, isScripted, Thrower } from "../../../internal/testbed/thrower.mjs";
 import { Breach, Dice } from "./seeded.mjs";
 import { limits } from "./site.mjs";
-import { contains, deletes, loadStored, merge } from "./stored.mjs";
+import { unstalledNow } from "./stalls.mjs";
+import { contains, deletedContentIn, deletes, merge, readUpdates } from "./stored.mjs";
 
 const template = "§";
 // Two fit in a small log and one in a quota, but only if the one that it replaces does not count.
@@ -13,6 +15,9 @@ const tooBig = 9 << 20;
 const margin = 8000;
 const refusals = ["log-full", "storage-limit", "too-big"];
 const hangTime = 300_000;
+// In milliseconds: until a small document has no deleted content, and between two looks at its log.
+const cleaningTime = 10_000;
+const pollTime = 1000;
 
 /** A provider, and what its application has done and seen. */
 class Member {
@@ -88,9 +93,39 @@ export class Story {
     for (let i = 0; i < steps; i++) await this.#step(...this.#choose());
   }
 
+  async saveAll() {
+    for (const member of this.#writers) await this.#step("save", () => this.#save(member));
+  }
+
+  /** Makes the document small, and has its writers delete and then stop in some way. The node must stay up. */
+  async checkCleaning() {
+    if (!this.gc) return;
+    await this.#step("open a current owner", () => this.#openCurrent());
+    // Some values reach the others only when there is room for them.
+    do {
+      for (const member of this.#writers) this.#edit(member, () => member.values.clear());
+      await this.saveAll();
+    } while ((await this.#stored()).getMap("values").size > 0);
+    await this.#step("remove all values, and pause", () => this.#checkClean(cleaningTime));
+
+    // A released provider does not clean.
+    const authors = this.#writers.filter(({ runtime }) => this.site.versionOf(runtime).name === "current");
+    for (let left = 1 + this.#dice.below(4); left > 0; left--) await this.#step(...this.#chooseDeletion(authors));
+    const leaveInTurn = async () => {
+      while (this.#writers.length > 0) await this.#close(this.#dice.pick(this.#writers));
+    };
+    const [name, stop, time] = this.#dice.pick([
+      ["all pause", () => this.#whenSaved(), cleaningTime],
+      ["all leave in turn", leaveInTurn, 0],
+      ["all leave at once", () => Promise.all(this.#writers.map((member) => this.#close(member))), 0],
+      ["all are killed, and a writer comes", () => this.#killWriters().then(() => this.#openCurrent()), cleaningTime],
+    ]);
+    await this.#step(name, () => stop().then(() => this.#checkClean(time)));
+    if (this.#writers.length === 0) await this.#step("open as owner", () => this.#open("owner"));
+  }
+
   async finish() {
-    for (const member of this.#members)
-      if (member.role !== "viewer") await this.#step("save", () => this.#save(member));
+    await this.saveAll();
     const [last] = this.#members.filter(({ role }) => role === "owner");
     for (const member of [...this.#members]) if (member !== last) await this.#step("close", () => this.#close(member));
     if (last?.provider.changeSecret && this.#dice.chance(15))
@@ -108,6 +143,39 @@ export class Story {
   abandon() {
     for (const { doc } of this.#members) doc.destroy();
     void this.guest?.then((runtime) => runtime.close());
+  }
+
+  get #writers() {
+    return this.#members.filter(({ role }) => role !== "viewer");
+  }
+
+  /** @param {Member[]} authors @returns {[string, () => unknown]} */
+  #chooseDeletion(authors) {
+    const member = this.#dice.pick(authors);
+    const { text, values, history } = member;
+    const paste = () => text.insert(this.#dice.below(text.length + 1), "a password");
+    const set = (one) => this.#edit(one, () => one.values.set("note", new Uint8Array(10)));
+    const erase = () => text.delete(this.#dice.below(text.length - 3), Math.min(3, text.length));
+    const after = (change, deletion) => async () => {
+      history.stopCapturing();
+      this.#edit(member, change);
+      await member.provider.whenSaved;
+      ignoreScripted(deletion);
+      await sleep(this.#dice.pick([0, 0, 50, 2000]));
+    };
+    const [name, action] = this.#dice.pick([
+      ["paste and erase", after(paste, () => this.#edit(member, erase))],
+      ["paste and undo", after(paste, () => history.undo())],
+      [
+        "replace a value",
+        after(
+          () => values.set("note", new Uint8Array(20)),
+          () => set(member),
+        ),
+      ],
+      ["all set one value", () => authors.forEach(set)],
+    ]);
+    return [`${member.role} ${this.#members.indexOf(member)}: ${name}`, action];
   }
 
   /** @returns {[string, () => unknown]} */
@@ -150,11 +218,16 @@ export class Story {
     for (const member of this.#members) this.#checkErrors(member);
   }
 
-  /** @param {string} role */
-  async #open(role) {
+  #openCurrent() {
+    const runtimes = this.pool.owner.filter((runtime) => this.site.versionOf(runtime).name === "current");
+    return this.#open("owner", runtimes);
+  }
+
+  /** @param {string} role @param {import("hyroute").Runtime[] | undefined} runtimes */
+  async #open(role, runtimes = this.pool[role]) {
     if (role === "intruder") return this.#intrude();
     if (role === "guest") this.guest ??= this.site.connect(`guest${this.seed}`);
-    const shared = this.pool[role]?.[this.#dice.below(this.pool[role].length)];
+    const shared = runtimes && this.#dice.pick(runtimes);
     // On a new connection, the join and the first read follow the login in one flight.
     const refusals = role === "stale" ? 1 : 0;
     const runtime = shared ?? (await (role === "guest" ? this.guest : this.site.connect("owner", { refusals })));
@@ -203,7 +276,7 @@ export class Story {
   }
 
   #formatTogether() {
-    for (const member of this.#members.filter(({ role }) => role !== "viewer"))
+    for (const member of this.#writers)
       this.#edit(member, () => {
         if (member.text.length < 5) member.text.insert(0, "plain");
         member.text.format(0, 5, { bold: true });
@@ -256,8 +329,39 @@ export class Story {
       throw new Breach("other", `after the deletion: ${outcomes.map(({ status, reason }) => reason ?? status)}`);
   }
 
-  #stored() {
-    return loadStored(this.pool.newcomer[this.seed % this.pool.newcomer.length], this.name, this.secret);
+  #whenSaved() {
+    return Promise.all(this.#writers.map(({ provider }) => provider.whenSaved));
+  }
+
+  /** A member that is removed can do no more than one whose tab was closed. */
+  async #killWriters() {
+    await this.#whenSaved();
+    const victims = this.#writers;
+    this.#members = this.#members.filter((member) => !victims.includes(member));
+    const room = await this.pool.owner[0].join(`${this.name}.yjs`, { secret: this.secret, persist: true });
+    await Promise.all(victims.map(({ provider }) => room.remove(provider.room.self.id)));
+    await room.leave();
+    for (const { doc } of victims) doc.destroy();
+  }
+
+  /** A viewer that begins to read after some milliseconds gets no deleted content. @param {number} time */
+  async #checkClean(time) {
+    const deadline = unstalledNow() + time;
+    for (;;) {
+      const isLate = unstalledNow() >= deadline;
+      const found = deletedContentIn(await this.#read());
+      if (found.length === 0) return;
+      if (isLate) throw new Breach("clean", `after ${time} ms, a viewer reads the deleted ${JSON.stringify(found)}`);
+      await sleep(pollTime);
+    }
+  }
+
+  #read() {
+    return readUpdates(this.pool.newcomer[this.seed % this.pool.newcomer.length], this.name, this.secret);
+  }
+
+  async #stored() {
+    return merge(await this.#read());
   }
 
   /** @param {Member} member @param {Y.Doc} stored */

@@ -1,24 +1,16 @@
-// Watches a provider's room from outside: what it sends, and what it has been given.
-import { setTimeout as sleep } from "node:timers/promises";
-
-const awareness = 4;
+// Watches a provider's room from outside, and counts what the provider is given.
 
 export class Tap {
-  /** Of all messages that the provider was given. */
+  /** Of the messages, and of the log's entries and snapshots. */
   bytes = 0;
-  /** Messages may have been lost, so they can no longer be counted. A stalled process causes that too. */
+  /** The log's ID, and the index of the last item. */
+  read = "";
+  /** The member may have had to ask for something again. A stalled process causes that too. */
   disturbed = false;
-  /** Milliseconds for which each message holds up the later events. */
-  lag = 0;
   /** @type {import("hyroute").Room | undefined} */
   room;
-  /** If it is set, broadcasts go to this member alone, as when their sender dies. @type {string | undefined} */
-  onlyTo;
-  // By member ID. Awareness states do not count, because a later one may replace them.
-  #sent = new Map();
-  #received = new Map();
-  /** The IDs of the others, as of the latest event. */
-  #known = new Set();
+  /** @type {import("hyroute").RoomLog | undefined} */
+  log;
   #runtime;
 
   /** @param {import("hyroute").Runtime} runtime */
@@ -29,44 +21,33 @@ export class Tap {
   /** A provider uses no more of its runtime. @type {import("hyroute").Runtime["join"]} */
   async join(name, options) {
     const room = await this.#runtime.join(name, options);
-    const [send, broadcast] = [room.send.bind(room), room.broadcast.bind(room)];
-    const [sent, received, known] = [new Map(), new Map(), new Set(room.others.map(({ id }) => id))];
-    [this.room, this.#sent, this.#received, this.#known] = [room, sent, received, known];
-    room.send = (id, value, options) => {
-      count(sent, id, value);
-      return send(id, value, options);
+    const openLog = room.openLog.bind(room);
+    this.room = room;
+    room.openLog = async (options) => {
+      const log = await openLog(options);
+      const read = log.read.bind(log);
+      log.read = (options) => this.#count(log, read(options));
+      this.log = log;
+      return log;
     };
-    room.broadcast = (value, options) => {
-      if (this.onlyTo) return room.send(this.onlyTo, value, options);
-      for (const { id } of room.others) count(sent, id, value);
-      return broadcast(value, options);
-    };
-    room.on("join", ({ id }) => known.add(id));
-    room.on("leave", ({ id, reason }) => {
-      known.delete(id);
+    room.on("leave", ({ reason }) => {
       this.disturbed ||= reason === "lost" || reason === "slow";
     });
     room.on("gap", () => {
       this.disturbed = true;
     });
-    room.on("message", ({ member, value }) => {
+    room.on("message", ({ value }) => {
       this.bytes += value.length;
-      count(received, member.id, value);
-      return this.lag > 0 ? sleep(this.lag) : undefined;
     });
     return room;
   }
 
-  /** Whether it has heard of these members and no others, and each of them has got all it sent. @param {Tap[]} all */
-  isQuiet(all) {
-    const others = all.filter((tap) => tap !== this);
-    const isUpToDate = (tap) =>
-      this.#known.has(tap.room.self.id) && this.#sent.get(tap.room.self.id) === tap.#received.get(this.room.self.id);
-    return this.#known.size === others.length && others.every(isUpToDate);
+  /** @param {import("hyroute").RoomLog} log @param {AsyncIterable<import("hyroute").RoomLogItem>} items */
+  async *#count(log, items) {
+    for await (const item of items) {
+      this.bytes += item.value?.length ?? 0;
+      this.read = `${log.info.id} ${item.position.split(".")[1]}`;
+      yield item;
+    }
   }
-}
-
-/** @type {(counts: Map<string, number>, id: string, value: Uint8Array) => void} */
-function count(counts, id, value) {
-  if (value[0] !== awareness) counts.set(id, (counts.get(id) ?? 0) + 1);
 }

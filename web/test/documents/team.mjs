@@ -138,7 +138,6 @@ export class Team {
     const providers = this.members.flatMap(({ provider }) => provider ?? []);
     const hasAll = ({ doc }) => until(doc, "update", () => doc.getText().length === this.#letters);
     await Promise.all(providers.map(hasAll));
-    if (!this.options.store && providers.length === 1) return;
     await Promise.all(providers.map((one) => until(one, "unsyncedChanges", () => !one.hasUnsyncedChanges)));
   }
 }

@@ -41,6 +41,8 @@ export class Visitor {
   errors = [];
   /** Called when the provider begins to upload a snapshot. @type {(size: number, done: Promise<unknown>) => void} */
   compacts = () => undefined;
+  /** Called when it begins to upload an entry. @type {(size: number) => void} */
+  appends = () => undefined;
   /** When each unsaved edit was made. @type {number[]} */
   #editTimes = [];
   /** The index of the last item that the provider has read. */
@@ -127,6 +129,11 @@ export class Visitor {
         const done = snapshotWith(position, value, terms);
         this.compacts(value.length, done);
         return done;
+      };
+      const appendWith = log.appendWith.bind(log);
+      log.appendWith = (value, terms) => {
+        this.appends(value.length);
+        return appendWith(value, terms);
       };
       const read = log.read.bind(log);
       log.read = (options) => this.#noteItems(read(options));

@@ -170,6 +170,20 @@ describe("large documents", { concurrency: true, timeout: 200_000 }, () => {
     }
   });
 
+  test("cleaning costs no download, also if the snapshot is larger than the log", async () => {
+    const visitor = new Visitor(site, "split");
+    await store("split", [letters(size)]);
+    await (await visitor.open()).whenSynced;
+    // Each piece of the text needs more bytes than the deletion that has split it off.
+    visitor.edit((doc) => {
+      for (let i = 1; i <= 100; i++) doc.getText().delete(10 * i, 1);
+    });
+    visitor.reset();
+    await visitor.close();
+    assert.equal((await itemsOf("split"))[0].type, "snapshot");
+    assert.ok(visitor.down < size / 10, `${visitor.down} bytes`);
+  });
+
   test("an edit after `destroy` is in no snapshot", async () => {
     const provider = new HyrouteProvider(backend, "reset", new Y.Doc(), { store: true });
     provider.doc.getText().insert(0, letters(4000));

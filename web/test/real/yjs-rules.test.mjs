@@ -7,7 +7,7 @@ import * as Y from "yjs";
 import { until } from "../../../internal/testbed/until.mjs";
 import { runSeeds } from "../documents/model.mjs";
 import { limits, Site } from "../documents/site.mjs";
-import { loadStored } from "../documents/stored.mjs";
+import { loadStored, readUpdates } from "../documents/stored.mjs";
 
 const site = await Site.open();
 const [owner, colleague, viewer] = await Promise.all(["owner", "owner", "viewer"].map((user) => site.connect(user)));
@@ -143,6 +143,49 @@ describe("stored documents", { concurrency: true }, () => {
     const stored = await loadStored(await own.connect("viewer"), "keys");
     assert.deepEqual([stored.getText().length, a.errors], [2 * (keys + 4), []]);
   });
+
+  test("a member that returns after a restart of the node gets the cursors of those who came first", async (t) => {
+    const own = await Site.open();
+    t.after(() => own.close());
+    const sees = ({ awareness }, count) => until(awareness, "update", () => awareness.getStates().size === count);
+    const router = await own.route({});
+    const former = await open(t, await own.connect("owner", { router }), "cursors");
+    router.up = false;
+    await own.kill();
+    await own.start();
+    const runtime = await own.connect("owner");
+    const newcomers = [provide(t, runtime, "cursors"), provide(t, runtime, "cursors")];
+    await Promise.all(newcomers.map((one) => sees(one, 2)));
+    router.up = true;
+    await sees(former, 3);
+  });
+
+  const rivals = {
+    "text in a paragraph that is deleted": [
+      (early) => early.delete("paragraph"),
+      (late) => late.get("paragraph").insert(0, "a password"),
+    ],
+    "a value that wins": [(early) => early.set("key", "a password"), (late) => late.set("key", "new")],
+  };
+  for (const [i, [name, [early, late]]] of Object.entries(rivals).entries()) {
+    test(`an entry that follows a snapshot is cleaned, although it lists no deletion: ${name}`, async (t) => {
+      const [router, room] = [await site.route({}), `late.${i}`];
+      const a = await open(t, owner, room, { doc: Object.assign(new Y.Doc(), { clientID: 1 }) });
+      a.values.set("paragraph", new Y.Text());
+      await a.whenSaved;
+      const b = await open(t, await site.connect("owner", { router }), room);
+      router.uplink.delay = 2000;
+      late(b.values);
+      early(a.values);
+      await save(a, "x");
+      a.text.delete(0, 1);
+      await a.destroy();
+      router.uplink.delay = 0;
+      await b.destroy();
+      const updates = await readUpdates(viewer, room);
+      assert.ok(!updates.some((update) => Buffer.from(update).includes("a password")));
+    });
+  }
 
   test("a member uploads an edit once", async (t) => {
     const router = await site.route({});
