@@ -80,7 +80,7 @@ assert.equal((await closed).error.reason, "removed");
 
 // A released Yjs provider with `store` syncs behind a read-only one once there is a log, and shares its edits.
 const creator = await current.provide("anna", writer);
-creator.doc.getMap().set("title", "plan");
+creator.doc.getMap("about").set("title", "plan");
 await creator.destroy();
 const first = await current.provide("rita", observer);
 const editor = await old.provide("otto", writer);

@@ -1,7 +1,6 @@
 // One seed: members with and without `store` come, edit and go, often at the same moment. Their documents must become
 // equal. A join costs the newcomer the log once, and the others only its cursor. A leave costs less.
 import { setTimeout as sleep } from "node:timers/promises";
-import * as Y from "yjs";
 import { ignoreScripted, Thrower } from "../../../internal/testbed/thrower.mjs";
 import { Member, original } from "./crowd-member.mjs";
 import { Breach, Dice } from "./seeded.mjs";
