@@ -184,6 +184,19 @@ describe("large documents", { concurrency: true, timeout: 200_000 }, () => {
     assert.ok(visitor.down < size / 10, `${visitor.down} bytes`);
   });
 
+  test("a lost log is uploaded once, also with a secret", async (t) => {
+    const visitor = new Visitor(site, "sealed", { secret: letters(32) });
+    const provider = await visitor.open();
+    t.after(() => visitor.close());
+    await provider.whenSynced;
+    provider.doc.getText().insert(0, letters(size));
+    await provider.whenSaved;
+    visitor.reset();
+    await Promise.all([until(provider, "saved", () => !provider.saved), visitor.log.delete()]);
+    await until(provider, "saved", () => provider.saved);
+    assert.ok(visitor.up < 1.2 * size, `${visitor.up} bytes`);
+  });
+
   test("an edit after `destroy` is in no snapshot", async () => {
     const provider = new HyrouteProvider(backend, "reset", new Y.Doc(), { store: true });
     provider.doc.getText().insert(0, letters(4000));
