@@ -165,10 +165,12 @@ export class LargeStory {
     const lost = members.map(({ provider }) => until(provider, "saved", () => !provider.saved));
     this.#compactedAt = performance.now();
     const room = await this.backend.join(`${this.name}.yjs`, { secret: this.secret, persist: true });
-    await (await room.openLog({ live: false, deadline: Infinity })).delete();
-    await room.leave();
+    const log = await room.openLog({ live: false, deadline: Infinity });
+    await log.delete();
     await Promise.all(lost);
     await this.#settle();
+    await this.#readToEnd(log);
+    await room.leave();
     if (restorers.size > 1) throw new Breach("twice", `${restorers.size} members have restored the log`);
     this.#allow([...restorers], { up: length });
     // A released member does not take turns with the others.
@@ -204,15 +206,18 @@ export class LargeStory {
       for (const update of updates) Y.applyUpdate(this.#truth, update);
     });
     await Promise.all(updates.map((update) => log.append(update)));
-    // These entries stand for earlier typing, so no edit is timed behind them. A member may have them from a released
-    // one before it has read them.
+    // These entries stand for earlier typing, so no edit is timed behind them.
+    await this.#readToEnd(log);
+    await this.#settle();
+    await room.leave();
+  }
+
+  /** Waits until the current members have read all of the log. @param {import("hyroute").RoomLog} log */
+  async #readToEnd(log) {
     const readers = this.#present.filter(({ version }) => version === current);
     let end;
     for await (const { position } of log.read({ last: 1, follow: false })) end = position;
     if (end) await Promise.all(readers.map((reader) => reader.readThrough(end)));
-    // Its leave causes a comparison, in which a released member would send what a slow one is still reading.
-    await this.#settle();
-    await room.leave();
   }
 
   /** @param {Visitor} visitor @param {boolean} loads Whether it needs the whole document. */
