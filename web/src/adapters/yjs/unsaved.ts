@@ -148,8 +148,7 @@ export class Unsaved {
         if (why || !("value" in item)) continue;
         updates.push(item.value);
         stored.payers?.addItemLater(item);
-        if (item.type === "entry" && hasDeletions(item.value))
-          stored.noteDeletion(item.position, item.time!);
+        if (item.type === "entry" && hasDeletions(item.value)) stored.noteDeletion(item.position, item.time!);
         if (item.type === "snapshot") inSnapshot = countDeletions(transaction);
       }
       if (countDeletions(transaction) === inSnapshot) return;
