@@ -8,6 +8,7 @@ import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { HyrouteProvider } from "hyroute/yjs";
 import * as Y from "yjs";
+import { startRouter } from "../../../internal/testbed/router.mjs";
 import { until } from "../../../internal/testbed/until.mjs";
 import { open } from "./clients.mjs";
 import { freePort, startNode } from "./message-node.mjs";
@@ -157,7 +158,8 @@ test("a writer with `store` has a temporary document stored, and a reader does n
   await reads(reader, "draft");
   assert.equal(await withLog(t, "promoted", (log) => log.info.durable), false);
   const a = await editor(t, "promoted");
-  await new Promise((resolve) => a.on("saved", (saved) => saved && resolve()));
+  await a.whenSaved;
+  assert.equal(await withLog(t, "promoted", (log) => log.info.durable), true);
   plain.text.insert(5, " two");
   await Promise.all([reads(a, "draft two"), reads(reader, "draft two")]);
   await Promise.all([a.destroy(), plain.destroy(), reader.destroy()]);
@@ -368,6 +370,47 @@ test("a deleted log is written again by a member that has the document, and othe
   await a.destroy();
   await withLog(t, "deleted", (log) => log.delete());
   assert.equal((await editor(t, "deleted")).text.length, 0);
+});
+
+test("a newcomer is not synced, and offers no starting content, while a lost log is uploaded", async (t) => {
+  const router = await startRouter(t, node.port);
+  const a = await editor(t, "restored", { at: { url: `ws://${router.address}/ws` } });
+  a.text.insert(0, letters(200_000));
+  await a.whenSaved;
+  router.uplink.rate = 100_000;
+  const room = await (await login(t)).join("restored.yjs");
+  await (await room.openLog({ live: false })).delete();
+  await until(room, "state", () => room.others.some(({ state }) => state === "restoring"));
+  const b = await editor(t, "restored", { initialContent: (doc) => doc.getText().insert(0, "Untitled") });
+  assert.ok(b.text.toString() === a.text.toString());
+  assert.equal(b.text.length, 200_000);
+});
+
+test("a member leaves while its document is loading, although the node refuses its edit", async (t) => {
+  await store(t, "loading", letters(3_000_000));
+  const doc = new Y.Doc();
+  const a = await provide(t, "loading", { doc });
+  doc.getMap("files").set("file", new Uint8Array(9 << 20));
+  await until(a, "status", () => a.status === "connected");
+  await a.destroy();
+  assert.equal(a.saved, false);
+  assert.notDeepEqual(a.errors, []);
+});
+
+test("deleted text is removed from a log that was lost and written again", async (t) => {
+  const a = await editor(t, "again");
+  for (let i = 0; i < 30; i++) {
+    a.text.insert(0, "a");
+    await a.whenSaved;
+  }
+  await pasteAndDelete(a);
+  await cleaned(t, "again");
+  const savedAgain = new Promise((resolve) => a.on("saved", (saved) => saved && resolve()));
+  await withLog(t, "again", (log) => log.delete());
+  await savedAgain;
+  await pasteAndDelete(a);
+  await a.destroy();
+  assert.equal(hasSentence(await withLog(t, "again", itemsOf)), false);
 });
 
 test("a node without storage gets the document again after a restart", async (t) => {

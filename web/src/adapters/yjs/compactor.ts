@@ -46,6 +46,7 @@ export class Compactor {
   readonly #turns: Turns;
   /** The document's encoded size when it was last measured, and the log's before that. */
   #size: number;
+  #isMeasured = false;
   #pause = shortestPause;
   #timer: Timer | undefined;
   #checkAt = Infinity;
@@ -67,7 +68,7 @@ export class Compactor {
     this.#log = log;
     this.#unsaved = unsaved;
     this.#hooks = hooks;
-    this.#turns = new Turns(room);
+    this.#turns = new Turns(room, "compacting");
     this.#size = this.#logSize;
   }
 
@@ -168,6 +169,7 @@ export class Compactor {
   #measure(): void {
     const began = performance.now();
     this.#size = sizeOfDocument(this.#unsaved.doc);
+    this.#isMeasured = true;
     this.#pause = Math.max(shortestPause, pausePerMeasuring * (performance.now() - began));
   }
 
@@ -188,7 +190,8 @@ export class Compactor {
   #check(): void {
     this.#stopTimer();
     if (!this.#mayRun) return;
-    this.#measure();
+    // Without a deletion the document has only grown, and so has what the log is allowed.
+    if (!this.#isMeasured || this.#isDirty || this.#outgrown(whileEditing)) this.#measure();
     const wait = this.#timeLeft();
     if (wait > 0) {
       this.#checkWithin(Math.max(wait, this.#pause - shortestPause));

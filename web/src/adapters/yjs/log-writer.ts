@@ -60,7 +60,7 @@ export class LogWriter {
     this.#log = log;
     this.#unsaved = unsaved;
     this.#hooks = hooks;
-    this.#restoreTurns = new Turns(room);
+    this.#restoreTurns = new Turns(room, "restoring");
     this.#compactor = new Compactor(room, log, unsaved, {
       readBack: (done) => hooks.readBack(() => done() || !!this.#refusal),
       failed: (error) => lacksRoom(error) || this.#report(error as HyrouteError),
@@ -139,7 +139,7 @@ export class LogWriter {
     if (!leaving && (!this.#loaded || this.#room.status !== "joined" || this.#lastSerial < Infinity)) return;
     let due = pending.filter((one) => one.serial <= this.#lastSerial && !this.#sent.has(one));
     // Until the log is loaded, it may have anything but an edit.
-    if (!this.#loaded) due = due.filter(({ edit }) => edit);
+    if (!this.#loaded) due = this.#refusal ? [] : due.filter(({ edit }) => edit);
     else if (this.#refusal) due = this.#mayRetry(this.#refusal, awaited) ? due : [];
     else if (!leaving && this.#inFlight >= maxInFlight) due = [];
     else if (!leaving && !awaited && due[0]?.serial === 0) {

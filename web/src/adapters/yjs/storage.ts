@@ -8,6 +8,7 @@ import { emptyUpdate, isEssential } from "./log-entries.ts";
 import { LogWriter } from "./log-writer.ts";
 import { verifyPreloaded } from "./preloaded.ts";
 import { damaged } from "./snapshot.ts";
+import { isClaimed } from "./turns.ts";
 import { isCounted, type Unsaved } from "./unsaved.ts";
 
 // An entry that takes longer to come back may have been lost together with the node's data.
@@ -15,6 +16,8 @@ const readBackTime = 5000;
 // On a long link, entries wait for their session's window to grow, while the socket shows no backlog. They get so many
 // round trips, and the time that the slowest link would need for them.
 const readBackRoundTrips = 16;
+// How often a newcomer looks whether a lost log is back.
+const restoreCheck = 250;
 const finalReasons = /^(?:log-damaged|log-deleted|wrong-secret)$/;
 
 export interface StorageHooks {
@@ -48,6 +51,7 @@ export class Storage {
   #readBytes = 0;
   #loading = true;
   #returnTimer: Timer | undefined;
+  #wasSynced = false;
   #suspended = false;
   #offeredContent = false;
   #askedToStore = false;
@@ -222,8 +226,18 @@ export class Storage {
     const { id, durable } = this.log!.info;
     const wait = id === 0 && !(durable && this.#hooks.stores) ? this.#room.incompleteFor : 0;
     clearTimeout(this.#returnTimer);
-    if (wait > 0) this.#returnTimer = setTimeout(() => this.#reportSynced(), wait);
-    else this.#hooks.synced();
+    if (!this.#wasSynced && isClaimed(this.#room, "restoring")) this.#awaitRestore();
+    else if (wait > 0) this.#returnTimer = setTimeout(() => this.#reportSynced(), wait);
+    else {
+      this.#wasSynced = true;
+      this.#hooks.synced();
+    }
+  }
+
+  /** The end of the claim may overtake the entry, so only a new read tells that this member has it. */
+  #awaitRestore(): void {
+    if (isClaimed(this.#room, "restoring")) this.#returnTimer = setTimeout(() => this.#awaitRestore(), restoreCheck);
+    else this.#readAgain();
   }
 
   /** Any entry of this member begins a stored log. The temporary one is then lost, so its content counts as unsaved. */
@@ -243,7 +257,7 @@ export class Storage {
     this.#offeredContent = true;
     // A node that has lost its logs gets them back from the members that return.
     await waitAtMost(this.#room.incompleteFor, this.#progress.promise);
-    if (this.#halted) return true;
+    if (this.#halted || isClaimed(this.#room, "restoring")) return true;
     await this.log!.appendWith(encodeStateAsUpdate(content), { create: true }).catch((error: HyrouteError) => {
       if (error.reason !== "log-exists") throw error;
     });

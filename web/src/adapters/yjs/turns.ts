@@ -9,20 +9,28 @@ export const smallDocument = 16 << 10;
 const step = 1000;
 // What an uplink may have queued, besides the round trip.
 const shortQueue = 50;
-// The state of a member while it uploads a larger document.
-const claim = "uploading";
+
+/** Why a writer uploads. That is also its member state while it uploads a larger document. */
+type Purpose = "compacting" | "restoring";
+
+/** Whether another writer is uploading the document for that purpose. */
+export function isClaimed(room: Room, purpose: Purpose): boolean {
+  return room.others.some(({ readOnly, state }) => !readOnly && state === purpose);
+}
 
 /**
- * Lets one writer upload the whole document, when each of them could. Older members and faster uplinks go first. The
- * others wait, and follow only if the upload is still needed then.
+ * Lets one writer upload the whole document, when each of them could. Older members go first. The others wait,
+ * and follow only if the upload is still needed then.
  */
 export class Turns {
   readonly #room: Room;
+  readonly #purpose: Purpose;
   #interrupted: Deferred<void> | undefined;
   #cancellations = 0;
 
-  constructor(room: Room) {
+  constructor(room: Room, purpose: Purpose) {
     this.#room = room;
+    this.#purpose = purpose;
   }
 
   /** How many members that may write have joined before this one. */
@@ -42,7 +50,9 @@ export class Turns {
       if (isDue()) await upload();
       return;
     }
-    await this.#sleep(place + (size * (roundTrip + shortQueue)) / (4 * packetSize));
+    // Only a compaction waits for a faster link: until a lost log is claimed, a newcomer takes it for empty.
+    const uploadTime = (size * (roundTrip + shortQueue)) / (4 * packetSize);
+    await this.#sleep(place + (this.#purpose === "compacting" ? uploadTime : 0));
     // Only against a member that never ends its claim.
     const latest = performance.now() + size / slowestRate;
     const mayGo = (): boolean => !this.#othersUpload || performance.now() > latest;
@@ -61,15 +71,14 @@ export class Turns {
   // A backlog on the socket may be what another member has uploaded.
   get #othersUpload(): boolean {
     const { idleFor, roundTrip } = this.#room.progress();
-    const claimed = this.#room.others.some(({ readOnly, state }) => !readOnly && state === claim);
-    return claimed || idleFor < backlogPause + roundTrip;
+    return isClaimed(this.#room, this.#purpose) || idleFor < backlogPause + roundTrip;
   }
 
   /** Of two members that claim together, the later one hears of the other before its own claim is confirmed. */
   async #claim(holds: () => boolean, upload: () => Promise<void>): Promise<boolean> {
     const setState = (state: unknown): Promise<void> => this.#room.setState(state).catch(() => undefined);
     try {
-      await setState(claim);
+      await setState(this.#purpose);
       if (!holds()) return false;
       await upload();
       return true;
