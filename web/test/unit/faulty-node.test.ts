@@ -274,14 +274,14 @@ eachSeed("the log", async (random, honest) => {
   // The reader comes back on a new connection, and its first read follows the login.
   const reopen = async (after: string | undefined): Promise<RoomLog> => {
     await Promise.all([rooms[0]!.leave(), answerReads()]);
-    const options = random.below(4) > 0 ? { reads: { after } } : {};
+    const options = random.below(4) > 0 ? { provider: { after, temporary: false } } : {};
     if (random.below(3) === 0) {
       const failure = await node.joinBehindRefusal(options);
       assert.equal((failure as HyrouteError).code, "unauthorized");
       assert.equal(node.members.size, writers.length);
     }
     rooms[0] = await node.joinBehindLogin(options);
-    const [opened] = await Promise.all([rooms[0].openLog({ live: !options.reads }), answerReads()]);
+    const [opened] = await Promise.all([rooms[0].openLog({ live: !options.provider }), answerReads()]);
     return opened;
   };
   for (let step = 1; step <= steps; step++) {
