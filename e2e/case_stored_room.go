@@ -111,7 +111,7 @@ func (r *storedRun) play(ctx context.Context) error {
 	return err
 }
 
-// killAndReplace kills the node, and replaces the oldest member. One that crashes leaves unsaved edits with the others.
+// killAndReplace kills the node, and replaces the oldest member. One that crashes loses only its unsaved edits.
 func (r *storedRun) killAndReplace(ctx context.Context, crashes bool) error {
 	if err := errors.Join(r.awaitSaving(ctx), r.nodes.killOwner(ctx)); err != nil {
 		return err

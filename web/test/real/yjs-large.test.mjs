@@ -239,10 +239,11 @@ describe("large documents", { concurrency: true, timeout: 200_000 }, () => {
 
 // These run apart, because the members measure their round trips, and the other tests stall this process for longer.
 describe("turns to compact", { concurrency: true, timeout: 60_000 }, () => {
-  /** Opens a document on a mobile link and then on a fast one, and returns both with the snapshots of each. */
-  async function twoEditors(t, name) {
-    await store(name, [letters(60_000)]);
-    const editors = [new Visitor(site, name, { link: mobile }), new Visitor(site, name)];
+  /** Opens a document on a mobile uplink and then on a fast one, and returns both with the snapshots of each. */
+  async function twoEditors(t, name, length) {
+    await store(name, [letters(length)]);
+    const link = { ...mobile, downlink: { ...mobile.downlink, rate: Infinity } };
+    const editors = [new Visitor(site, name, { link }), new Visitor(site, name)];
     for (const editor of editors) {
       editor.snapshots = 0;
       editor.compacted = new Promise((resolve) => {
@@ -252,14 +253,15 @@ describe("turns to compact", { concurrency: true, timeout: 60_000 }, () => {
       t.after(() => editor.close());
     }
     for (const editor of editors) editor.doc.getText().insert(0, "x");
-    for (const { doc } of editors) await until(doc, "update", () => doc.getText().length === 60_002);
+    for (const { doc } of editors) await until(doc, "update", () => doc.getText().length === length + 2);
     return editors;
   }
 
   test("the member with the faster link compacts, from its own copy", async (t) => {
-    const [phone, desk] = await twoEditors(t, "faster");
+    // The phone is older, so the rest must take it much longer than the time between two turns.
+    const [phone, desk] = await twoEditors(t, "faster", 4_000_000);
     desk.reset();
-    phone.doc.getText().delete(0, 40_000);
+    phone.doc.getText().delete(0, 2_100_000);
     assert.equal(await Promise.race([desk.compacted, phone.compacted]), true);
     assert.equal(phone.snapshots, 0);
     assert.ok(desk.down < 8000, `${desk.down} bytes`);
@@ -267,7 +269,7 @@ describe("turns to compact", { concurrency: true, timeout: 60_000 }, () => {
   });
 
   test("another member compacts if the first is silent", async (t) => {
-    const [phone, desk] = await twoEditors(t, "silent");
+    const [phone, desk] = await twoEditors(t, "silent", 60_000);
     desk.router.up = false;
     desk.router.forget();
     phone.doc.getText().delete(0, 40_000);
