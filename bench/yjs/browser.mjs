@@ -1,4 +1,4 @@
-// Drives Chromium without Playwright. That watches each WebSocket frame, but no data channel, and so favours the latter.
+// Drives Chromium without Playwright. That watches each WebSocket frame but no data channel, which favours the latter.
 import { spawn } from "node:child_process";
 import { EventEmitter, once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";

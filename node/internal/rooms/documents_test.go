@@ -126,7 +126,8 @@ func runTemporaryLog(t *testing.T, n *bubble.Node, seed uint64) {
 	for range 40 {
 		i := random.IntN(len(members))
 		w := members[i]
-		step := []string{"read", "read", "append", "append", "append", "release", "vanish", "store", "delete"}[random.IntN(9)]
+		steps := []string{"read", "read", "append", "append", "append", "release", "vanish", "store", "delete"}
+		step := steps[random.IntN(len(steps))]
 		trace = append(trace, fmt.Sprint(i, " ", step))
 		switch step {
 		case "read":
@@ -151,7 +152,8 @@ func runTemporaryLog(t *testing.T, n *bubble.Node, seed uint64) {
 				t.Fatalf("seed %d: the append got %q, want %q, after %q", seed, reason, wantReason, trace)
 			}
 		case "release":
-			w.post(roomwire.EncodeLogMessage(roomwire.LogRequest{Do: roomwire.LogRelease, Room: document, Hold: w.id}, nil))
+			release := roomwire.LogRequest{Do: roomwire.LogRelease, Room: document, Hold: w.id}
+			w.post(roomwire.EncodeLogMessage(release, nil))
 			delete(holds, w)
 		case "vanish":
 			w.Close()
@@ -166,7 +168,8 @@ func runTemporaryLog(t *testing.T, n *bubble.Node, seed uint64) {
 			temporary = 0
 		}
 		if got := observer.info(); got.Info.Entries != temporary+stored || got.Temporary != (temporary > 0) {
-			t.Fatalf("seed %d: got %+v, want %d temporary and %d stored entries, after %q", seed, got, temporary, stored, trace)
+			t.Fatalf("seed %d: got %+v, want %d temporary and %d stored entries, after %q",
+				seed, got, temporary, stored, trace)
 		}
 	}
 	for _, w := range members {
@@ -225,7 +228,8 @@ func joinAsProvider(s *site) (sizes []int) {
 			}
 		}
 	})).Address()
-	join := roomwire.Request{Do: roomwire.Join, Room: document, Address: roomwire.DefaultAddress(c.URL()), Provider: true}
+	join := roomwire.Request{Do: roomwire.Join, Room: document, Address: roomwire.DefaultAddress(c.URL())}
+	join.Provider = true
 	must(c.Ask(s.ctx, host.Draft{From: id, To: service, Value: join}))
 	<-ready
 	must(c.Ask(s.ctx, host.Draft{From: id, To: service, Value: roomwire.Request{Do: roomwire.Leave}}))

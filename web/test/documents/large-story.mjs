@@ -13,7 +13,7 @@ const hangTime = 180_000;
 const keyInterval = 200;
 // In milliseconds. The snapshot of most documents here takes longer on a mobile link.
 const maxSaveTime = 6000;
-// In bytes: a login and a join; a step's heartbeats and claims of turns; one key in its entry, with the acknowledgement;
+// In bytes: a login and a join; a step's heartbeats and claims of turns; one key in its entry, with its receipt;
 // the header of a small entry.
 const cost = { visit: 8000, step: 4000, key: 150, entry: 80 };
 // What snapshots after deletions may cost, in bytes per millisecond. A newcomer takes the last one to be 8 s old.

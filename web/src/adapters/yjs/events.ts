@@ -23,8 +23,8 @@ export interface ProviderEvents {
   saved: boolean;
   /**
    * The node refused or ended the membership, or refused to store changes. Or a cursor or the log is unreadable, a
-   * remote change made an observer throw, a read-only member edited, or the provider left with changes that it could not
-   * deliver.
+   * remote change made an observer throw, a read-only member edited, or the provider left with changes that it could
+   * not deliver.
    */
   error: HyrouteError;
 }
