@@ -32,13 +32,13 @@ func (d destination) consume(
 		return nil, badOption("subscribe %s: a durable subscription belongs to the runtime's key, which is new on each "+
 			"run; set Options.Store or Options.Key, or consume a named queue such as TOPIC::%s", d.name, o.Durable)
 	}
-	handle := func(head *message.DestinationDelivery, body []byte) error {
+	handle := func(head *message.DestinationDelivery, body []byte, replies *queues.Replies) error {
 		if d.name.Routing == address.Multicast && d.name.Queue == "" { // a job is no copy: dropping it would lose it
 			if admitted, err := d.runtime.admitsFromService(message.ServiceName, head.User); !admitted {
 				return err
 			}
 		}
-		return handler(d.runtime.delivered(head, body))
+		return handler(d.runtime.delivered(head, body, replies))
 	}
 	c, err := d.runtime.layers.queues.NewIntake(ctx, d.name, handle, queues.Options{
 		Durable: o.Durable, Credit: o.Credit, Priority: o.Priority, Concurrency: o.Concurrency, Selector: o.Selector,

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hyroute/hyroute/host/internal/cborvalue"
+	"github.com/hyroute/hyroute/host/internal/queues"
 	"github.com/hyroute/hyroute/internal/hostopts"
 	"github.com/hyroute/hyroute/internal/mqttspelling"
 	"github.com/hyroute/hyroute/internal/sendbatch"
@@ -51,8 +52,14 @@ type Delivered struct {
 	// from Properties.Values, which would override changes to Headers when Properties are passed on to another send.
 	Values map[string]any
 
-	runtime *Runtime // sends the Reply; nil without ReplyTo
+	text bool
+	// These send the Reply, and are nil without ReplyTo.
+	runtime *Runtime
+	replies *queues.Replies
 }
+
+// IsText reports whether the sender has marked the body as text.
+func (d *Delivered) IsText() bool { return d.text }
 
 // IsCBOR reports whether the content type is application/cbor.
 func (d *Delivered) IsCBOR() bool {

@@ -15,8 +15,10 @@ const maxHeldRequest = 16 << 10
 // holdsAck reports whether the acknowledgement of m waits for its response. A node's clients pace their uploads by its
 // acknowledgements.
 func (e *Endpoint) holdsAck(m *Message) bool {
-	small := len(m.content.Body) <= maxHeldRequest
-	return m.WantsReply() && !m.replied.Load() && small && e.runtime.options.Internal.Node == nil
+	if e.runtime.options.Internal.Node != nil {
+		return false
+	}
+	return m.WantsReply() && !m.replied.Load() && len(m.content.Body) <= maxHeldRequest
 }
 
 // heldAcks keeps back the acknowledgements of requests whose listeners have begun, so that one frame carries both the

@@ -108,6 +108,14 @@ func (m *Message) Decode(v any) error {
 // Bytes returns the value as bytes, which the caller may keep and modify.
 func (m *Message) Bytes() []byte { return m.content.Body }
 
+// TakeBytes is Bytes for this module's own packages. It empties the message, which can then be kept for a late reply
+// without the memory of its value.
+func (m *Message) TakeBytes() []byte {
+	body := m.content.Body
+	m.content.Body = nil
+	return body
+}
+
 // IsBytes reports whether the value was sent as bytes, and not as text or JSON.
 func (m *Message) IsBytes() bool { return m.content.Form == message.Bytes }
 

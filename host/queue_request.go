@@ -5,16 +5,16 @@ import (
 	"context"
 	"errors"
 	"strings"
-	"time"
 
-	"github.com/hyroute/hyroute/host/internal/layer"
+	"github.com/hyroute/hyroute/host/internal/queues"
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
 var errNoRequest = errors.New("the message has no ReplyTo, or no consumer has received it")
 
 // Request sends a value, and returns the answer that a consumer gives with Delivered.Reply. It waits until the deadline
-// of ctx, or else for 30 s, and then fails with NoAnswer. A request that no consumer has begun by then expires.
+// of ctx, or else for 30 s, and then fails with NoAnswer. A request that no consumer has begun by then expires. It fails
+// with ListenerFailed as soon as the request is given up, or its answer cannot be sent.
 // Properties.ReplyTo and CorrelationID must be empty.
 func (q Queue) Request(ctx context.Context, value any, given ...Properties) (*Delivered, error) {
 	if q.err != nil {
@@ -28,15 +28,11 @@ func (q Queue) Request(ctx context.Context, value any, given ...Properties) (*De
 	if err != nil {
 		return nil, err
 	}
-	timeLeft := layer.DefaultTimeout
-	if deadline, bounded := ctx.Deadline(); bounded {
-		timeLeft = time.Until(deadline)
-	}
-	answer, err := q.runtime.layers.queues.Request(ctx, request, body, timeLeft)
+	answer, err := q.runtime.layers.queues.Request(ctx, request, body)
 	if err != nil {
 		return nil, publicError(err)
 	}
-	return q.runtime.delivered(answer.Head, answer.Body), nil
+	return q.runtime.delivered(answer.Head, answer.Body, q.runtime.layers.queues.Replies()), nil
 }
 
 // Reply sends an answer to the message's ReplyTo, with its CorrelationID, or else its MessageID. It fails with
@@ -46,6 +42,12 @@ func (d *Delivered) Reply(value any, given ...Properties) error {
 	if d.runtime == nil || d.ReplyTo == "" {
 		return &Error{Code: BadAddress, To: d.From, Err: errNoRequest}
 	}
+	err := d.reply(value, firstProperties(given))
+	d.replies.Note(layerError(err))
+	return err
+}
+
+func (d *Delivered) reply(value any, p Properties) error {
 	to := d.runtime.Queue(d.ReplyTo).destination
 	if strings.HasPrefix(strings.TrimPrefix(d.ReplyTo, "temp-"), "topic://") {
 		to = d.runtime.Topic(d.ReplyTo).destination
@@ -53,20 +55,20 @@ func (d *Delivered) Reply(value any, given ...Properties) error {
 	if to.err != nil {
 		return to.badName()
 	}
-	p := firstProperties(given)
 	p.CorrelationID = cmp.Or(p.CorrelationID, d.CorrelationID, d.MessageID)
 	request, body, err := to.encode(value, p)
 	if err != nil {
 		return err
 	}
-	return publicError(d.runtime.layers.queues.Reply(request, body))
+	return publicError(d.replies.Send(request, body))
 }
 
 // delivered returns a message that can be answered, if it asks for that.
-func (r *Runtime) delivered(head *message.DestinationDelivery, body []byte) *Delivered {
+func (r *Runtime) delivered(head *message.DestinationDelivery, body []byte, replies *queues.Replies) *Delivered {
 	d := newDelivered(head, body)
 	if d.ReplyTo != "" {
 		d.runtime = r
+		d.replies = replies
 	}
 	return d
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hyroute/hyroute/internal/memnet"
 	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/bubble"
+	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/server"
 )
 
@@ -201,5 +202,178 @@ func TestRequestAndReplyRefuseBadInput(t *testing.T) {
 		})
 		host.Check(t, me.Queue("quotes").Send(t.Context(), "no request"))
 		host.WantError(t, <-replied, host.BadAddress, "no ReplyTo")
+	})
+}
+
+func TestCallerHearsOfAFinalFailureAtOnce(t *testing.T) {
+	tooBig := make([]byte, 17<<20)
+	for name, c := range map[string]struct {
+		handler      func(*host.Delivered) error
+		reason, text string
+		runs         int32
+	}{
+		"permanent": {
+			func(*host.Delivered) error { return host.Permanent(errors.New("no such fruit")) },
+			"permanent-error", "no such fruit", 1,
+		},
+		"dead letter": {
+			func(*host.Delivered) error { return errors.New("password hunter2 refused") },
+			"out-of-attempts", "all its attempts", 10,
+		},
+		"too big": {func(m *host.Delivered) error { return m.Reply(tooBig) }, "permanent-error", "too-big", 1},
+		"too big, and ignored": {
+			func(m *host.Delivered) error { _ = m.Reply(tooBig); return nil }, "reply-failed", "too-big", 1,
+		},
+		"refused by the node": {
+			func(m *host.Delivered) error {
+				return m.Reply("", host.Properties{Headers: map[string]string{"_AMQ_DUPL_ID": "1"}})
+			},
+			"reply-failed", "_AMQ_DUPL_ID", 1,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				node := serveInBubble(t, "")
+				var runs atomic.Int32
+				var lastRun atomic.Int64
+				serveQuotes(t, node.Connect(host.Options{}), func(m *host.Delivered) error {
+					runs.Add(1)
+					lastRun.Store(time.Now().UnixMilli())
+					return c.handler(m)
+				})
+				err := <-askLater(t.Context(), node.Connect(host.Options{}))
+				late := time.Now().UnixMilli() - lastRun.Load()
+				host.WantError(t, err, host.ListenerFailed, c.text)
+				time.Sleep(time.Minute)
+				isReason := errors.Is(err, &host.Error{Code: host.ListenerFailed, Reason: c.reason})
+				if !isReason || strings.Contains(err.Error(), "hunter2") || runs.Load() != c.runs || late > 100 {
+					t.Errorf("%v, %d ms after the last of %d runs", err, late, runs.Load())
+				}
+			})
+		})
+	}
+}
+
+func TestHandlerMayReplaceAnAnswerThatCannotBeSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		me := serveInBubble(t, "").Connect(host.Options{})
+		serveQuotes(t, me, func(m *host.Delivered) error {
+			host.WantError(t, m.Reply(make([]byte, 17<<20)), host.TooBig, "")
+			return echoQuote(m)
+		})
+		wantQuote(t, me, "smaller")
+	})
+}
+
+func TestJobThatFailsAfterItsReplyIsRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		me := serveInBubble(t, "").Connect(host.Options{})
+		var runs atomic.Int32
+		serveQuotes(t, me, func(m *host.Delivered) error {
+			host.Check(t, echoQuote(m))
+			time.Sleep(time.Second)
+			if runs.Add(1) == 1 {
+				return errors.New("the work has failed")
+			}
+			return nil
+		})
+		began := time.Now()
+		wantQuote(t, me, "accepted")
+		took := time.Since(began)
+		time.Sleep(time.Minute)
+		if took >= time.Second || runs.Load() != 2 {
+			t.Errorf("the answer took %v, and the job ran %d times", took, runs.Load())
+		}
+	})
+}
+
+func TestFirstRequestTakesOneRoundTrip(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := serveInBubble(t, "")
+		serveQuotes(t, node.Connect(host.Options{}), echoQuote)
+		took := func(call func(*host.Runtime)) time.Duration {
+			me, router := node.ConnectRouted(host.Options{})
+			router.Up.SetShape(testbed.Shape{Delay: 100 * time.Millisecond})
+			began := time.Now()
+			call(me)
+			return time.Since(began)
+		}
+		send := took(func(me *host.Runtime) { host.Check(t, me.Queue("other").Send(t.Context(), "")) })
+		request := took(func(me *host.Runtime) { wantQuote(t, me, "first") })
+		if request > send+50*time.Millisecond {
+			t.Errorf("a first request took %v, and a first send %v", request, send)
+		}
+	})
+}
+
+func TestSlowRequestIsNotTakenForLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := serveInBubble(t, "")
+		me, router := node.ConnectRouted(host.Options{})
+		serveQuotes(t, node.Connect(host.Options{}), func(m *host.Delivered) error {
+			time.Sleep(time.Minute)
+			router.Cut()
+			time.Sleep(time.Minute)
+			return echoQuote(m)
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		host.Check(t, <-askLater(ctx, me))
+	})
+}
+
+func TestAnswerThatIsOnItsWayOutlastsALongOutage(t *testing.T) {
+	for _, size := range []int{10, 100_000} {
+		synctest.Test(t, func(t *testing.T) {
+			node := serveInBubble(t, "")
+			me, router := node.ConnectRouted(host.Options{})
+			serveQuotes(t, node.Connect(host.Options{}), func(m *host.Delivered) error {
+				router.PointAt("ws://127.0.0.1:1/ws")
+				router.Forget()
+				time.AfterFunc(2*time.Minute, func() { router.PointAt(node.URL()) })
+				return m.Reply(make([]byte, size))
+			})
+			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+			defer cancel()
+			host.Check(t, <-askLater(ctx, me))
+		})
+	}
+}
+
+func TestWorkerCannotReadTheAnswersOfOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := serveInBubble(t, "")
+		worker := node.Connect(host.Options{})
+		serveQuotes(t, worker, func(m *host.Delivered) error {
+			_, err := worker.Queue(m.ReplyTo).Consume(t.Context(), echoQuote)
+			host.WantError(t, err, host.Refused, "NOT_AUTHORIZED")
+			return echoQuote(m)
+		})
+		wantQuote(t, node.Connect(host.Options{}), "mine")
+	})
+}
+
+func TestRequestToAPeerNodeIsAnsweredOrFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := new(memnet.Network)
+		start := func(domain, listen, peer, at string) *bubble.Node {
+			peers := map[string]destinations.Peer{peer: {URL: "ws://" + at + "/ws"}}
+			config := server.Config{Domain: domain, Listen: listen, Settings: &destinations.Config{Peers: peers}}
+			return bubble.StartOn(t, network, config)
+		}
+		near := start("a.localhost", "127.0.0.1:8081", "b.localhost", "127.0.0.1:8082")
+		far := start("b.localhost", "127.0.0.1:8082", "a.localhost", "127.0.0.1:8081")
+		serveQuotes(t, far.Connect(host.Options{}), func(m *host.Delivered) error {
+			if m.Text() == "bad" {
+				return host.Permanent(errors.New("no such fruit"))
+			}
+			return echoQuote(m)
+		})
+		quotes := near.Connect(host.Options{}).Queue("queue://b.localhost/quotes")
+		if answer, err := quotes.Request(t.Context(), "good"); err != nil || answer.Text() != "good" {
+			t.Errorf("got %v, %v", answer, err)
+		}
+		_, err := quotes.Request(t.Context(), "bad")
+		host.WantError(t, err, host.ListenerFailed, "no such fruit")
 	})
 }

@@ -36,7 +36,7 @@ type Broker interface {
 
 	// Send returns once the message is in every queue that it belongs in. It fails with ErrNoAddress or ErrFull, or
 	// with ErrAway or ErrDoubt if the address belongs to another node that does not answer. A durable broker also
-	// returns ErrDoubt if its journal has stopped.
+	// returns ErrDoubt if its journal has stopped. A message to a temporary address that has ended is dropped.
 	Send(to address.Destination, m *Message) error
 	// SendAll sends each message to its To address. After an error no message was sent, except for those already
 	// forwarded to other nodes.

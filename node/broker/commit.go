@@ -56,6 +56,7 @@ func (b *Memory) commit(batch Batch) error {
 	for _, letter := range t.dead {
 		letter.move()
 	}
+	ts.dropAnswers(t.unclaimed)
 	ts.received.Add(uint64(len(batch.Sends)))
 	return nil
 }
@@ -65,6 +66,7 @@ type transaction struct {
 	tables     *tables
 	parts      map[*queue]*Batch
 	publishes  []*Message               // the messages that go to topics
+	unclaimed  int                      // the messages to temporary addresses that have ended
 	cost       int                      // the memory that the batch needs
 	disk       int                      // the disk space that the batch needs
 	holding    int                      // the largest journal.Request.Held among the receiving queues
@@ -115,6 +117,10 @@ func (t *transaction) plan(batch Batch) error {
 	defer t.tables.mu.RUnlock()
 	for _, m := range batch.Sends {
 		addr, q, err := t.tables.addresses.lookup(m.To)
+		if err != nil && m.To.Temporary {
+			t.unclaimed++
+			continue
+		}
 		if err != nil {
 			return err
 		}

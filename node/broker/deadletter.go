@@ -55,11 +55,25 @@ func headerHistory(m *Message) ([]Header, []PropertyType) {
 	return slices.Concat(earlier, m.Headers[slices.IndexFunc(m.Headers, Header.describesFailure):]), types
 }
 
+// GivenUp describes a message that gets no further attempt.
+type GivenUp struct {
+	Message  *Message
+	Reason   string // see Delivery.Explain
+	Rejected bool   // its consumer has said so, whatever attempts were left
+}
+
+// WatchGivenUp calls watch for each message that is given up, whether or not a dead-letter address takes it. watch must
+// not block or call the broker.
+func (b *Memory) WatchGivenUp(watch func(GivenUp)) { b.resources().givenUp.Store(&watch) }
+
 // add takes a message that has failed permanently. If add returns a dead letter, the caller must call its move method
 // after unlocking the queue. Until then the message still counts against the queue's limits, like one that a consumer
 // holds.
-func (f *failedMessages) add(d *Delivery) *deadLetter {
+func (f *failedMessages) add(d *Delivery, how Outcome) *deadLetter {
 	d.givenUp = true
+	if watch := f.q.resources.givenUp.Load(); watch != nil {
+		(*watch)(GivenUp{Message: d.Message, Reason: d.Reason(), Rejected: how == Rejected})
+	}
 	to, ok := f.target(d)
 	if !ok {
 		f.q.capacity.discard(d, drops.Undeliverable)
@@ -78,7 +92,7 @@ func (f *failedMessages) add(d *Delivery) *deadLetter {
 
 // addParked is add for a caller that cannot unlock the queue.
 func (f *failedMessages) addParked(d *Delivery) {
-	if letter := f.add(d); letter != nil {
+	if letter := f.add(d, Returned); letter != nil {
 		f.moving--
 		f.parkForRetry(letter)
 	}

@@ -19,6 +19,7 @@ type resources struct {
 	absentees absentees
 	rates     rateClock
 	notice    atomic.Pointer[func(*Message) *Message] // see SetNotice
+	givenUp   atomic.Pointer[func(GivenUp)]           // see WatchGivenUp
 
 	forwardLetter func(*Message) error // see ForwardDeadLetters
 

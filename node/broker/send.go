@@ -2,6 +2,7 @@ package broker
 
 import (
 	"github.com/hyroute/hyroute/node/budget"
+	"github.com/hyroute/hyroute/node/drops"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -33,6 +34,10 @@ func (ts *tables) send(to address.Destination, m *Message, how sendKind) error {
 	addr, q, err := ts.addresses.lookup(to)
 	if err != nil {
 		ts.mu.RUnlock()
+		if to.Temporary && how == newMessage {
+			ts.dropAnswers(1)
+			return nil
+		}
 		return err
 	}
 	if q != nil {
@@ -61,6 +66,10 @@ func (ts *tables) send(to address.Destination, m *Message, how sendKind) error {
 	}
 	return match.fanOut(ts.resources, m, body, how)
 }
+
+// dropAnswers counts messages to temporary addresses that have ended. Those are no error, or each caller that leaves
+// early would fail the job of its worker.
+func (ts *tables) dropAnswers(n int) { ts.drops.Add(drops.Deleted, "a temporary destination", n) }
 
 // rejects reports whether a Mandatory message must be refused because no subscription of this auto-created topic would
 // keep it. A message that a subscriber's selector filtered out is not refused.

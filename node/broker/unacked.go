@@ -50,7 +50,7 @@ func (u *unacked) settle(d *Delivery, how Outcome) *deadLetter {
 	case how == Returned:
 		return u.requeue(d, c, jobblame.None)
 	case how == Rejected:
-		return u.q.failed.add(d)
+		return u.q.failed.add(d, Rejected)
 	}
 	u.accept(d)
 	return nil
@@ -82,7 +82,7 @@ func (u *unacked) requeue(d *Delivery, from *consumer, blame jobblame.Blame) *de
 		attempt--
 	}
 	if settings.Attempts > 0 && attempt >= settings.Attempts || d.WasSeen() && q.deliversOnce(d) {
-		return q.failed.add(d)
+		return q.failed.add(d, Returned)
 	}
 	if !q.backlog.supersede(d) {
 		q.capacity.discard(d, drops.Replaced)

@@ -2,6 +2,7 @@ package destinations
 
 import (
 	"cmp"
+	"crypto/rand"
 	"log/slog"
 	"slices"
 	"strings"
@@ -171,6 +172,8 @@ type Request struct {
 	User      *User
 	// Owner alone may consume from or recreate a new temporary address. Empty: anyone with its name may consume.
 	Owner string
+	// Answers, with Dynamic, makes a queue for the answers to a client's requests. No client may consume from it.
+	Answers bool
 	// Observe creates no missing topic for a subscriber, because the topic would change what its bare name means.
 	Observe bool
 }
@@ -184,6 +187,7 @@ const (
 	Existing Effect = "existing" // the address already existed
 	Pattern  Effect = "pattern"  // the name is a pattern, so nothing is created
 	Forward  Effect = "forward"  // the address belongs to another node, which resolves it
+	Ended    Effect = "ended"    // the temporary address has ended, so the broker drops what is sent to it
 	Relay    Effect = "relay"    // no address is named; each message names its own (AMQP)
 )
 
@@ -272,6 +276,9 @@ func (r *Resolver) read(rules *rules, t *transport, request *Request) (res Resol
 		res.Routing = cmp.Or(said, address.Anycast)
 		res.Temporary = true
 		res.Name = temporaryName(request.Owner)
+		if request.Answers {
+			res.Name = temporaryName(rand.Text()) + answersSuffix
+		}
 		return res, nil
 	}
 	if request.Name == "" && request.Transport == AMQP && request.Use == Send {
@@ -355,6 +362,10 @@ func (r *Resolver) find(rules *rules, t *transport, request *Request, res Resolu
 	}
 	res.Effect = Made
 	_, has := splitTemporaryName(d.Name)
+	if d.Temporary && !request.Dynamic && request.Use == Send && has != "" { // this node has made the name
+		res.Effect = Ended
+		return res, nil
+	}
 	returns := request.Use == Consume && has != "" // the owner recreates it; authorize has refused everyone else
 
 	// Nobody would ever delete a temporary address without an owner.

@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"strings"
+
+	"github.com/hyroute/hyroute/runtime/address"
 )
 
 // temporaryName returns a name that cannot be guessed. The name does not reveal its owner, but includes a hash from
@@ -17,10 +19,18 @@ func temporaryName(owner string) string {
 	return secret + "-" + ownerHash(secret, owner)
 }
 
+// answersSuffix ends the name of a queue in which the node collects the answers to a client's requests.
+const answersSuffix = "-answers"
+
+// IsAnswerQueue reports whether a node made d for Request.Answers. It is also right for a peer's destination.
+func IsAnswerQueue(d address.Destination) bool {
+	return d.Temporary && strings.HasSuffix(d.Name, answersSuffix)
+}
+
 // splitTemporaryName splits a temporary address's name into its random part and its owner hash. The hash is empty if
 // the address has no owner.
 func splitTemporaryName(name string) (secret, has string) {
-	secret, has, _ = strings.Cut(name, "-")
+	secret, has, _ = strings.Cut(strings.TrimSuffix(name, answersSuffix), "-")
 	if len(secret) != secretSize || len(has) != 2*ownerHashSize {
 		return name, ""
 	}

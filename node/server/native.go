@@ -17,7 +17,6 @@ import (
 	"github.com/hyroute/hyroute/node/internal/sessioncost"
 	"github.com/hyroute/hyroute/node/internal/topics"
 	"github.com/hyroute/hyroute/runtime/address"
-	"github.com/hyroute/hyroute/runtime/message"
 )
 
 const (
@@ -58,6 +57,7 @@ func connectNative(
 		Broker: s.Broker, Resolver: s.Resolver, Auth: s.Auth, Budget: s.Budget, Logger: s.Logger, Runtime: n,
 		Topics: owner, Drops: s.Drops,
 	}
+	n.service.ReportFailures()
 	hooks := sessioncost.Hooks(s.Budget, slices.Concat(native.Lanes(), rooms.Lanes())...)
 	hooks.Presence = n.service.Present
 	hooks.Outdated = s.node.RefuseOutdated
@@ -105,12 +105,23 @@ func (n *nativeService) connectionChanged(client address.Address, change node.Co
 func (n *nativeService) listen() { n.runtime.Listen(n.handle) }
 
 func (n *nativeService) handle(m *host.Message) {
-	n.service.Handle(m.From, m.Bytes(), func(code uint64, a message.DestinationAnswer) {
-		if m.WantsReply() {
-			renewal := a.Lease != 0 // one lazy acknowledgement covers the renewals of several consumers
-			m.ReplyDraft(code, host.Draft{Value: a, Internal: delivery.Options{Sliding: true, Lazy: renewal}})
-		}
-	})
+	n.service.Handle(m.From, m.TakeBytes(), responder{m})
+}
+
+// A responder implements native.Responder.
+type responder struct{ request *host.Message }
+
+func (r responder) Reply(code uint64, answer any) {
+	if r.request.WantsReply() {
+		r.request.ReplyDraft(code, host.Draft{Value: answer, Internal: delivery.Options{Sliding: true, Lazy: true}})
+	}
+}
+
+func (r responder) Notify(notice any) { r.request.Reply(notice) }
+
+func (r responder) Deliver(d services.Delivery) {
+	options := delivery.Options{Sliding: true, Lazy: d.Lazy, Done: d.Done}
+	r.request.ReplyDraft(200, host.Draft{Lane: d.Lane, Value: d.Value, Deadline: deliveryTimeout, Internal: options})
 }
 
 func (n *nativeService) close() {

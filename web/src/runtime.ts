@@ -19,7 +19,7 @@ import { type Listener, listenOptions } from "./api/inbox.ts";
 import type { Restored } from "./storage/saved-session.ts";
 import type { Untyped } from "./base/message.ts";
 import type { AddressIn, AddressOf, EndpointName, IfMatching, MessageAt, NameIn, ProgressFrom } from "./api/schema.ts";
-import type { RegisteredAs, ResponseFrom, RoomEntry, RoomState, RoomValue } from "./api/schema.ts";
+import type { RegisteredAs, ReplyIn, ResponseFrom, RoomEntry, RoomState, RoomValue } from "./api/schema.ts";
 import type { TopicsMatching, ValueIn, ValueTo } from "./api/schema.ts";
 import type { Policy } from "./base/policy.ts";
 import { explain, type Explanation, givePolicy } from "./core/questions.ts";
@@ -145,10 +145,10 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
   }
 
   /** A queue on the node, by name or URI (`queue:///orders`). An invalid name rejects with `bad-address` on use. */
-  queue<Name extends NameIn<App, "queues">>(name: Name): BrowsableQueue<ValueIn<App, "queues", Name>>;
-  queue(name: string, none?: unknown): BrowsableQueue<Untyped> {
+  queue<Name extends NameIn<App, "queues">>(name: Name): BrowsableQueue<ValueIn<App, "queues", Name>, ReplyIn<App, Name>>;
+  queue(name: string, none?: unknown): BrowsableQueue<Untyped, Untyped> {
     checkNoOptions("queue", none);
-    return this.#destinations.get("queue", name) as BrowsableQueue<Untyped>;
+    return this.#destinations.get("queue", name) as BrowsableQueue<Untyped, Untyped>;
   }
 
   /** A topic or pattern that matches declared ones. It has the values of all of them. */

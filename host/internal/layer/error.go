@@ -15,6 +15,7 @@ const (
 	Cancelled          Code = "cancelled"
 	Closed             Code = "closed"
 	Expired            Code = "expired"
+	ListenerFailed     Code = "listener-failed"
 	NoAnswer           Code = "no-answer"
 	NoListener         Code = "no-listener"
 	NoMessageNode      Code = "no-message-node"

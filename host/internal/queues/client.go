@@ -28,7 +28,9 @@ type Client struct {
 	answered    atomic.Bool   // the queue service has answered at least once, so it exists
 	changes     atomic.Uint64 // counts the changes through which a reply may be lost
 
-	answers       answers
+	outages atomic.Uint64 // counts the ends of the connection
+
+	calls         waitingCalls
 	topicServices topicServices
 
 	intakes sync.Map // its keys are the *Intake that a drain closes
@@ -46,14 +48,12 @@ type Client struct {
 
 // New returns a client, which opens its endpoint on first use.
 func New(port layer.Port) *Client {
-	cl := &Client{working: map[*Consumer]bool{}}
-	cl.port = answersPort{port, &cl.answers}
-	cl.answers.client = cl
+	cl := &Client{port: port, working: map[*Consumer]bool{}}
 	cl.consuming, cl.stopConsuming = context.WithCancel(context.Background())
 	cl.endpoint = sync.OnceValues(func() (layer.Endpoint, error) {
 		e, err := port.Open(port.Self().Runtime + "/destinations")
 		if err == nil {
-			e.Listen(func(*layer.Incoming) {})
+			e.Listen(cl.warnOfRefusal)
 			port.Watch(cl.countChange) // for as long as the runtime lives
 		}
 		return e, err
@@ -174,6 +174,11 @@ type request struct {
 	// Wait is how many ms a send may wait at the node. Reply marks the answer to a request.
 	Wait  int64 `json:"wait,omitempty"`
 	Reply bool  `json:"reply,omitempty"`
+	// Call marks a send whose response is a worker's answer. Calls names such sends in a probe, by correlation ID.
+	Call  bool     `json:"call,omitempty"`
+	Calls []string `json:"calls,omitempty"`
+	// Posted marks a reply that waits for no response. With To and Delivery, it also accepts that job.
+	Posted bool `json:"posted,omitempty"`
 
 	service string // "" for the queue owner's
 }
@@ -189,12 +194,13 @@ func (cl *Client) encode(r request, body []byte) layer.Outgoing {
 	content := append(append(head, '\n'), body...)
 	return layer.Outgoing{
 		From: from.Address(), To: cmp.Or(r.service, cl.service()), RelayOnly: true, Body: content, Total: r.Wait > 0,
+		Lazy: r.Call && len(body) <= maxQuickReply,
 	}
 }
 
-// acknowledge sends an accept or return request, and retries until it is delivered or the runtime stops. Retrying is
-// necessary because the node holds an unsettled delivery for as long as this runtime lives. The caller must have
-// incremented cl.acks. delivered runs with cl.work held.
+// acknowledge sends an accept, a return or a quickReply, and retries until it is delivered or the runtime stops.
+// Retrying is necessary because the node holds an unsettled delivery for as long as this runtime lives. The caller must
+// have incremented cl.acks. delivered runs with cl.work held.
 func (cl *Client) acknowledge(m layer.Outgoing, delivered func()) {
 	cl.port.Send(m, func(err error) {
 		if err == nil {
@@ -218,6 +224,7 @@ func (*Client) Receive(_ *layer.Incoming, done func(bool)) { done(true) }
 // handlers layer.Grace to finish, because a handler often triggers the close just before it returns.
 func (cl *Client) Flush(ctx context.Context) error {
 	cl.stopConsuming()
+	cl.hastenReceipts()
 	grace, cancel := context.WithTimeout(ctx, layer.Grace)
 	defer cancel()
 	cl.work.Await(grace, func() bool { return cl.handlers == 0 })
@@ -235,8 +242,18 @@ func (cl *Client) Flush(ctx context.Context) error {
 	if missing == 0 {
 		return nil // the caller of an unanswered request gets an error itself
 	}
-	what := fmt.Sprintf("%d acknowledgements, so their messages will come again", missing)
+	what := fmt.Sprintf("%d acknowledgements or replies, so their messages may come again", missing)
 	return layer.Undelivered(ctx, cl.port, cl.service(), what)
+}
+
+// hastenReceipts sends a request without effect, whose receipt also covers the lazy acknowledgements before it.
+func (cl *Client) hastenReceipts() {
+	cl.work.Lock()
+	waits := cl.acks > 0
+	cl.work.Unlock()
+	if waits && cl.port.Node().Connected {
+		cl.port.Send(cl.outgoing(&message.DestinationRequest{Do: "accept"}), func(error) {})
+	}
 }
 
 // Leave asks the node to release this runtime's consumers and temporary queues immediately.

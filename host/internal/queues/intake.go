@@ -28,11 +28,11 @@ type Intake struct {
 func (cl *Client) NewIntake(ctx context.Context, at address.Destination, handler Handler, o Options) (*Intake, error) {
 	in := &Intake{client: cl, open: true}
 	in.onlyRequests.Store(at.Routing != address.Multicast || at.Queue != "")
-	handle := func(head *message.DestinationDelivery, body []byte) error {
+	handle := func(head *message.DestinationDelivery, body []byte, replies *Replies) error {
 		if head.ReplyTo == "" {
 			in.onlyRequests.Store(false)
 		}
-		return handler(head, body)
+		return handler(head, body, replies)
 	}
 	first, err := cl.Consume(ctx, at, handle, o)
 	if err != nil {
@@ -117,7 +117,7 @@ func (cl *Client) Busy() bool {
 			return true
 		}
 	}
-	if earlier := cl.earlierCalls.Load(); earlier != nil && cl.answers.awaitsAny(*earlier) {
+	if earlier := cl.earlierCalls.Load(); earlier != nil && cl.calls.hasAny(*earlier) {
 		return true
 	}
 	cl.work.Lock()
@@ -127,7 +127,7 @@ func (cl *Client) Busy() bool {
 
 // Calls implements layer.Work.
 func (cl *Client) Calls() (calls []any) {
-	for _, id := range cl.answers.awaited() {
+	for _, id := range cl.calls.all() {
 		calls = append(calls, id)
 	}
 	return calls
@@ -136,7 +136,7 @@ func (cl *Client) Calls() (calls []any) {
 // Admit implements layer.Work. A cycle of calls that has one to a name is broken by the listeners of that name.
 func (cl *Client) Admit(_, own bool) {
 	if cl.earlierCalls.Load() == nil {
-		cl.earlierCalls.Store(new(cl.answers.awaited()))
+		cl.earlierCalls.Store(new(cl.calls.all()))
 	}
 	for in := range cl.intakes.Range {
 		in.(*Intake).admit(own)

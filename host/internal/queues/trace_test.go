@@ -70,7 +70,7 @@ func (a *application) call(ctx context.Context, name string, with layertest.Fiel
 	return nil, errors.New("unknown call")
 }
 
-func (a *application) handle(head *message.DestinationDelivery, body []byte) error {
+func (a *application) handle(head *message.DestinationDelivery, body []byte, _ *Replies) error {
 	result := make(chan error, 1)
 	a.handlers.Store(string(body), result)
 	a.port.Event("handle", layertest.Fields{"text": string(body), "redelivered": head.Redelivered})

@@ -4,18 +4,22 @@ import { checkOptions, type OptionNames } from "../base/option-names.ts";
 import { badOption, defaultDeadline, duration } from "../base/options.ts";
 import { encodeValue, ownedBytes } from "../base/value.ts";
 import type { Port } from "../layers/port.ts";
+import type { JobHandler } from "../layers/queues/consumer.ts";
 import type { DestinationService, Outgoing } from "../layers/queues/destination-service.ts";
 import type {
   BrowsableQueue,
   BrowseOptions,
   ConsumeOptions,
   Delivered,
-  Handler,
   PublishOptions,
   QueueMessage,
   QueueRequestOptions,
   Topic,
 } from "../layers/queues/destinations.ts";
+import type { Replies } from "../layers/queues/replies.ts";
+
+/** Makes a message a call or a reply. */
+type Role = Pick<Outgoing, "call" | "replies">;
 
 // A handler may pass a message on with its properties, as in send(value, { ...message }).
 const publishOptions: OptionNames<PublishOptions & Delivered> = {
@@ -67,21 +71,22 @@ export class DestinationHandles {
 
   get(kind: string, name: string): BrowsableQueue & Topic {
     const send = async (value: unknown, options?: PublishOptions) =>
-      this.#send(kind, name, value, options).result.promise;
-    const subscribe = async (handler: Handler, options?: ConsumeOptions) => {
+      this.#send(kind, name, value, options) as Promise<undefined>;
+    const start = async (handler: unknown, wrapped: JobHandler, options?: ConsumeOptions) => {
       checkOptions(`${kind} ${name}`, options, consumeOptions);
       if (options?.durable) this.#checkDurable(this.#service().address(kind, name), options.durable);
-      return this.#service().consume(kind, name, handler, { ...options });
+      if (typeof handler !== "function") throw badOption(`${kind} ${name}: handler`, "a function", handler);
+      return this.#service().consume(kind, name, wrapped, { ...options });
     };
     return {
       address: async () => this.#service().address(kind, name),
       send,
       request: (value, options) => this.#request(name, value, options) as Promise<Delivered<never>>,
       consume: (handler: (message: QueueMessage) => unknown, options) =>
-        subscribe(typeof handler === "function" ? (message) => handler(this.#withReply(message)) : handler, options),
+        start(handler, (message, replies) => handler(this.#withReply(message, replies)), options),
       browse: (options) => this.#browse(kind, name, { ...options }),
       publish: send,
-      subscribe,
+      subscribe: (handler, options) => start(handler, (message) => handler(message), options),
     };
   }
 
@@ -103,12 +108,20 @@ export class DestinationHandles {
     yield* this.#service().browse(kind, name, options);
   }
 
-  #send(kind: string, name: string, value: unknown, options: PublishOptions = {}, role?: "reply"): Outgoing {
+  // Returns undefined for a reply that needs no waiting.
+  #send(
+    kind: string,
+    name: string,
+    value: unknown,
+    options: PublishOptions = {},
+    role?: Role,
+  ): Promise<Delivered | undefined> | undefined {
     const target = `${kind} ${name}`;
     checkOptions(target, options, publishOptions);
     const message = this.#capture(target, value, options, role);
     const { result, signal, due } = message;
-    this.#service().send(kind, name, message);
+    const done = this.#service().send(kind, name, message);
+    if (done) return undefined;
     // Once the message is posted, the request enforces the deadline and knows more about the cause.
     const cancel = this.#port.after(
       due - this.#port.now(),
@@ -120,58 +133,45 @@ export class DestinationHandles {
       forget?.();
     };
     result.promise.then(end, end);
-    return message;
+    return result.promise;
   }
 
-  async #request(name: string, value: unknown, all: QueueRequestOptions = {}): Promise<Delivered> {
+  async #request(name: string, value: unknown, all: QueueRequestOptions = {}): Promise<unknown> {
     checkOptions(`queue ${name}`, all, requestOptions);
     const { timeout, ...options } = all;
-    const port = this.#port;
-    const { signal, replyTo, correlationId }: PublishOptions = options;
+    const { replyTo, correlationId }: PublishOptions = options;
     const given = replyTo ?? correlationId;
     if (given !== undefined) throw badOption("replyTo and correlationId of a request", "left out", given);
-    const target = this.#service().address("queue", name);
     const deadline = Math.min(
       duration("deadline", options.deadline) ?? timeout ?? defaultDeadline,
       duration("timeout", timeout) ?? Infinity,
     );
-    const withdrawal = new AbortController();
-    const captured = this.#capture(target, value, { ...options, deadline }, "request");
-    const message = { ...captured, signal: withdrawal.signal };
-    const answer = deferred<Delivered>();
-    let code = "expired";
-    const cancel = port.after(deadline, () =>
-      answer.reject(rejection(code, target, message.posted, port.node().error)),
-    );
-    const forget = signal && onAbort(signal, () => answer.reject(aborted(target, signal, message.posted)));
-    const confirmed = (): void => {
-      code = "no-answer";
-    };
-    this.#service().request(name, message, { target, answer }).then(confirmed, answer.reject);
-    try {
-      return await answer.promise;
-    } catch (error) {
-      withdrawal.abort();
-      throw error;
-    } finally {
-      cancel();
-      forget?.();
-    }
+    // One worker must not be able to answer for another.
+    const call = crypto.getRandomValues(new Uint32Array(3)).join("-");
+    return this.#send("queue", name, value, { ...options, deadline }, { call });
   }
 
   // Not enumerable, so that a handler can pass on the properties in send(value, { ...message }).
-  #withReply(message: Delivered): QueueMessage {
+  #withReply(message: Delivered, replies: Replies | undefined): QueueMessage {
     const reply = async (value: unknown, options?: PublishOptions): Promise<void> => {
       const { from, replyTo, correlationId = message.messageId } = message;
-      if (!replyTo) throw new HyrouteError("bad-address", `message from ${from} has no replyTo, so it is no request`);
+      if (!replyTo || !replies)
+        throw new HyrouteError("bad-address", `message from ${from} has no replyTo, so it is no request`);
       const kind = /^(?:temp-)?topic:/.test(replyTo) ? "topic" : "queue";
-      const sent = this.#send(kind, replyTo, value, { ...(correlationId && { correlationId }), ...options }, "reply");
-      return this.#service().awaitReply(replyTo, sent);
+      let sent: Promise<unknown> | undefined;
+      try {
+        sent = this.#send(kind, replyTo, value, { ...(correlationId && { correlationId }), ...options }, { replies });
+      } catch (error) {
+        sent = Promise.reject(error);
+      }
+      if (!sent) return;
+      replies.follow(sent);
+      await sent;
     };
     return Object.defineProperty(message, "reply", { value: reply }) as QueueMessage;
   }
 
-  #capture(target: string, value: unknown, options: PublishOptions, role: Outgoing["role"]): Outgoing {
+  #capture(target: string, value: unknown, options: PublishOptions, role: Role | undefined): Outgoing {
     const { deadline, signal, headers, ttl, properties: typed, ...properties } = options;
     const limit = duration("deadline", deadline) ?? defaultDeadline;
     if (signal?.aborted) throw aborted(target, signal);
@@ -179,7 +179,7 @@ export class DestinationHandles {
     return {
       properties,
       signal,
-      role,
+      ...role,
       result: deferred(),
       headers: headers && entriesOf(headers),
       typed: entriesOf(typed ?? {}),

@@ -46,6 +46,8 @@ export interface Schema {
    * ```
    */
   queues?: object;
+  /** The type of the answers for each queue that takes requests. Those of other queues stay untyped. */
+  replies?: object;
   /**
    * The type of the values for each topic name or pattern. Defaults and errors are those of {@link Schema.queues}.
    *
@@ -89,9 +91,11 @@ export type ValidSchema<App> = {
     ? Entries<App[Section], RoomSchema>
     : Section extends "endpoints"
       ? Entries<App[Section], EndpointSchema>
-      : Section extends keyof Schema
-        ? Schema[Section]
-        : never;
+      : Section extends "replies"
+        ? { [Name in keyof App[Section]]: Name extends NameIn<App, "queues"> ? unknown : never }
+        : Section extends keyof Schema
+          ? Schema[Section]
+          : never;
 };
 
 type Entries<Table, Entry> = {
@@ -118,6 +122,14 @@ export type NameIn<App, Section extends keyof Schema> =
 /** What a section of the schema declares for a name. */
 export type ValueIn<App, Section extends keyof Schema, Name> =
   TableOf<App, Section> extends undefined ? unknown : TableOf<App, Section>[Name & keyof TableOf<App, Section>];
+
+/** The answers to the requests of a queue. */
+export type ReplyIn<App, Name> =
+  TableOf<App, "replies"> extends undefined
+    ? unknown
+    : Name extends NameIn<App, "replies">
+      ? ValueIn<App, "replies", Name>
+      : unknown;
 
 /** Whether two topic names or patterns have a topic in common. A plain `string` stands for any further words. */
 type Overlap<A extends string, B extends string> = string extends A | B

@@ -38,7 +38,7 @@ test("a consumer that returns after its lease skips the jobs that others got mea
   assert.deepEqual(await handled, [0, "fresh"]);
 });
 
-test("close returns unhandled jobs, keeps handled ones acknowledged, and deletes temporary queues", async (t) => {
+test("close returns unhandled jobs, keeps handled ones acknowledged, and fails no sender to its temporary queue", async (t) => {
   const [worker, other] = [await node.join(t), await node.join(t)];
   const temporary = await (await worker.temporaryQueue()).address();
   const [started, rest] = [collect(2), collect(3)];
@@ -50,7 +50,7 @@ test("close returns unhandled jobs, keeps handled ones acknowledged, and deletes
   await started;
   await worker.close();
   await consumer.close();
-  await assert.rejects(other.queue(temporary).send(1), { code: "not-found", reason: "not-found" });
+  await other.queue(temporary).send("dropped");
   await other.queue("closing").send(3);
   await other.queue("closing").consume((m) => rest.add(m.value));
   assert.deepEqual(await rest, [1, 2, 3]);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import WebSocket from "ws";
+import { PermanentError } from "../../dist/hyroute-node.js";
 import { collect, open, sharedNode } from "./clients.mjs";
 import { freePort, startNode } from "./message-node.mjs";
 
@@ -162,4 +163,75 @@ test("a small reply does not wait behind other sends, where its job's acknowledg
   });
   assert.equal((await me.queue("overtaking").request("go")).value, "quick");
   await Promise.all(sends);
+});
+
+const tooBig = new Uint8Array(17 << 20);
+for (const [name, reason, text, handler] of [
+  ["a PermanentError", "permanent-error", /no such fruit/, () => Promise.reject(new PermanentError("no such fruit"))],
+  ["an answer that is too big", "permanent-error", /16 MiB/, (message) => message.reply(tooBig)],
+  ["such an answer whose error is ignored", "reply-failed", /16 MiB/, (m) => void m.reply(tooBig).catch(() => {})],
+  ["an answer that cannot be encoded", "permanent-error", /Function/, (message) => message.reply(() => {})],
+  [
+    "an answer that the node refuses",
+    "reply-failed",
+    /_AMQ_DUPL_ID/,
+    (m) => m.reply(1, { headers: { _AMQ_DUPL_ID: "1" } }),
+  ],
+]) {
+  test(`the caller hears of ${name}, and the request runs once`, async (t) => {
+    t.mock.method(console, "error", () => {});
+    const warned = collect();
+    const [me, worker] = [await node.join(t), await node.join(t, { warning: warned.add })];
+    const runs = [];
+    await worker.queue(name).consume((message) => {
+      runs.push(message.value);
+      return message.value === "next" ? echo(message) : handler(message);
+    });
+    await assert.rejects(me.queue(name).request("first"), {
+      code: "listener-failed",
+      reason,
+      message: text,
+      maybe: true,
+    });
+    await me.queue(name).request("next");
+    assert.deepEqual(runs, ["first", "next"]);
+    if (name.endsWith("refuses")) assert.equal((await warned)[0].code, "undelivered");
+  });
+}
+
+test("a job that fails after its reply is retried", async (t) => {
+  t.mock.method(console, "error", () => {});
+  const me = await node.join(t, { warning() {} });
+  const runs = collect(2);
+  await me.queue("early").consume(async (message) => {
+    await echo(message);
+    runs.add(message.redelivered);
+    if (!message.redelivered) throw new Error("the work has failed");
+  });
+  assert.equal((await me.queue("early").request("accepted")).value, "accepted");
+  assert.deepEqual(await runs, [false, true]);
+});
+
+test("a request outlasts a reconnection, after which its caller asks whether the node still has it", async (t) => {
+  const sockets = [];
+  class Kept extends WebSocket {
+    constructor(url, protocol) {
+      super(url, protocol);
+      sockets.push(this);
+    }
+  }
+  const [me, worker] = [await node.join(t, { WebSocket: Kept }), await node.join(t)];
+  const [begun, released] = [collect(), collect()];
+  await worker.queue("reconnect").consume(async (message) => {
+    begun.add();
+    await released;
+    await echo(message);
+  });
+  const answer = me.queue("reconnect").request("kept");
+  await begun;
+  sockets[0].terminate();
+  // This request's deadline outlasts the reconnection and the probe.
+  await assert.rejects(me.queue("nobody").request("", { deadline: 5000 }));
+  released.add();
+  assert.equal((await answer).value, "kept");
 });

@@ -70,7 +70,7 @@ func (a *addresses) resolve(n name, use destinations.Use) (r destinations.Resolu
 	case err != nil || !d.Temporary || d.Host != "":
 	case !d.Form.IsURI():
 		n.text, err = a.expand(n.text, d.Routing)
-	case !a.server.Broker.Has(d.Destination): // otherwise the resolver would recreate it for its owner
+	case use != destinations.Send && !a.server.Broker.Has(d.Destination): // the resolver would recreate it for its owner
 		err = errTemporaryGone
 	}
 	if err != nil {

@@ -302,8 +302,6 @@ func (l *producerLink) answer(r receipt, t *transaction, err error) {
 		}
 		l.settle(r, state)
 		return
-	case err == errTemporaryGone && l.relay: // a requester that left must not cost the responder its link
-		c.server.Drops.Add(drops.Deleted, "a temporary destination", 1)
 	case err != nil:
 		c.server.Drops.Add(drops.Refused, "an AMQP link", 1)
 		if l.role != nil {

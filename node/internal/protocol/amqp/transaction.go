@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/hyroute/hyroute/node/broker"
-	"github.com/hyroute/hyroute/node/drops"
 	"github.com/hyroute/hyroute/node/internal/protocol/amqp/codec"
 )
 
@@ -100,20 +99,15 @@ func (t *transaction) commitBatch(resolveAgain bool) error {
 	c := t.connection
 	batch := broker.Batch{Sends: make([]*broker.Message, 0, len(t.sends)), Staged: true}
 	for _, s := range t.sends {
-		if err := s.address(c.addresses, resolveAgain); err == nil {
-			batch.Sends = append(batch.Sends, s.message)
-		} else if err != errTemporaryGone { // a reply whose requester has left must not fail the commit
+		if err := s.address(c.addresses, resolveAgain); err != nil {
 			return err
 		}
+		batch.Sends = append(batch.Sends, s.message)
 	}
 	for _, a := range t.acknowledgements {
 		batch.Settlements = append(batch.Settlements, a.outcome.settlement(a.delivery))
 	}
-	err := t.submit(batch)
-	if gone := len(t.sends) - len(batch.Sends); err == nil && gone > 0 {
-		c.server.Drops.Add(drops.Deleted, "a temporary destination", gone)
-	}
-	return err
+	return t.submit(batch)
 }
 
 // submit passes the batch to the broker. With hosts, it runs as a peer task.

@@ -67,6 +67,9 @@ func (c *call) token() (string, *response) {
 // readOptions reads the query and the Idempotency-Key.
 func (c *call) readOptions() (err error) {
 	c.timeout = defaultTimeout
+	if c.route.pattern == askPattern {
+		c.timeout = defaultQueueTimeout
+	}
 	c.limit = defaultLimit
 	if keys := c.request.Header[keyHeader]; keys != nil && c.route.method != http.MethodGet {
 		c.key = unquote(keys[0])

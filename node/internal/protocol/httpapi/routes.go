@@ -13,6 +13,7 @@ import (
 const maxMessage = 16<<20 - 1<<10
 
 const (
+	askPattern    = "queue-requests/{name}"
 	logPattern    = "logs/{room}"
 	logoutPattern = "users/{user}/logout"
 	batchPattern  = "batch"
@@ -36,6 +37,7 @@ var (
 	waiting    = []string{"timeout"}
 	reading    = []string{"after", "limit", "last", "wait", "before"}
 	appending  = []string{"writer", "number", "timeout", "trim"}
+	asking     = []string{"timeout", "ttl", "delay", "priority", "group", "lastValue", "messageId", "type", "header"}
 	properties = []string{
 		"ttl", "delay", "priority", "group", "lastValue", "retain", "replyTo",
 		"correlationId", "messageId", "type", "header",
@@ -45,6 +47,7 @@ var (
 var routes = []route{
 	{http.MethodPost, "topics/{name}", properties, maxMessage, true, await((*Service).publish)},
 	{http.MethodPost, "queues/{name}", properties, maxMessage, true, await((*Service).enqueue)},
+	{http.MethodPost, askPattern, asking, maxMessage, false, (*Service).askQueue},
 	{http.MethodPost, "send/{address}", waiting, maxMessage, false, await((*Service).send)},
 	{http.MethodPost, "request/{address}", waiting, maxMessage, false, (*Service).request},
 	{http.MethodPost, "rooms/{room}/broadcast", waiting, roomwire.MaxMessage, false, await((*Service).broadcast)},

@@ -29,6 +29,7 @@ type client struct {
 	consumers   map[string]*consumer
 	lanes       clientLanes
 	temporaries []temporary
+	answers     *answers      // nil until the first call
 	silence     *silenceTimer // fires after maxSilence without a request
 	end         *lag.Timer    // fires when the client has been away for absenceGrace; nil while it is present
 	away        atomic.Bool   // end is set
@@ -247,6 +248,7 @@ func (s *Service) markPresent(c *client) {
 	c.departed = false
 	c.away.Store(false)
 	s.unparkTemporaries(c)
+	c.answers.resume()
 	for _, cons := range c.consumers {
 		if cons.parked == nil {
 			cons.sender().resume(false)

@@ -136,6 +136,9 @@ func (cons *consumer) acknowledge(r *message.DestinationRequest) (givenUp bool) 
 		cons.expiry.expire(r.Delivery)
 	default:
 		cons.company = noJobs // the client lives on
+		if r.Do == "accept" && r.Reason != "" && cons.session != nil {
+			cons.session.noteUnanswered(r.Delivery, r.Reason)
+		}
 		return cons.sender().settle(r.Delivery, outcomeOf(r), r.Reason)
 	}
 	return false

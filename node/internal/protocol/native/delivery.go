@@ -82,12 +82,7 @@ func (s *sessionSender) transmitted(t transmission, err error) {
 // postWhenStored posts a delivery. A durable node first waits until it has stored the message and the fact of its
 // delivery.
 func (s *sessionSender) postWhenStored(value []byte, lazy bool, done func(error)) {
-	j := s.cons.service.Broker.Local().Journal()
-	if j == nil {
-		s.post(value, lazy, done)
-		return
-	}
-	j.AfterSync(func(err error) {
+	s.cons.service.afterSync(func(err error) {
 		if err != nil {
 			done(err)
 		} else {

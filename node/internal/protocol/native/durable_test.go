@@ -22,7 +22,7 @@ func restoreService(t *testing.T, log *journaltest.Log) (*Service, post) {
 func sendAfter(s *Service, id, afterID string) <-chan string {
 	reason := make(chan string, 1)
 	request := fmt.Appendf(nil, `{"do":"send","at":"queue:///q","id":%q,"afterId":%q}`+"\n%[1]s", id, afterID)
-	s.Handle(from, request, func(_ uint64, a message.DestinationAnswer) { reason <- a.Reason })
+	s.Handle(from, request, replyFunc(func(_ uint64, a message.DestinationAnswer) { reason <- a.Reason }))
 	return reason
 }
 
@@ -66,7 +66,7 @@ func TestAPublishThatStoresNothingWritesNothingAndItsRepeatIsMarked(t *testing.T
 			before := s.Broker.Local().Journal().Writes()
 			request := fmt.Appendf(nil, `{"do":"send","at":%q,"id":%q,"try":%d}`+"\n%[2]s", at, id, try)
 			answered := make(chan uint64, 1)
-			s.Handle(from, request, func(code uint64, _ message.DestinationAnswer) { answered <- code })
+			s.Handle(from, request, replyFunc(func(code uint64, _ message.DestinationAnswer) { answered <- code }))
 			if code := <-answered; code != 200 {
 				t.Fatalf("%s got %d", id, code)
 			}

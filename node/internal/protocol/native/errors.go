@@ -19,8 +19,9 @@ var errBusy = fmt.Errorf("this client has more than %d MiB of requests waiting",
 // errorAnswer turns an error into a status code and an answer.
 func errorAnswer(err error) (uint64, message.DestinationAnswer) {
 	code, kind, reason := classify(err)
+	mayHaveRun := code == 424 || code == 410
 	return code, message.DestinationAnswer{
-		Error: kind, Reason: reason, Text: err.Error(), Maybe: errors.Is(err, broker.ErrDoubt),
+		Error: kind, Reason: reason, Text: err.Error(), Maybe: mayHaveRun || errors.Is(err, broker.ErrDoubt),
 	}
 }
 
@@ -29,7 +30,12 @@ func classify(err error) (code uint64, kind, reason string) {
 		return 503, "RESOURCE", reason
 	}
 	name, isName := errors.AsType[*address.DestinationError](err)
+	failure, isFailure := errors.AsType[*callFailure](err)
 	switch {
+	case isFailure:
+		return 424, "FAILED", failure.reason
+	case errors.Is(err, errAnswerLost):
+		return 410, "RESOURCE", "answer-lost"
 	case errors.Is(err, auth.ErrDenied):
 		return 401, "NOT_AUTHORIZED(login)", "login-required"
 	case errors.Is(err, broker.ErrNoAddress), errors.Is(err, broker.ErrNoOrigin):

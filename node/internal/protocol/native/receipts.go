@@ -28,6 +28,9 @@ func receiptModeFor(s broker.Settings) receiptMode {
 
 // mayBeLazy reports whether no other message will wait for the receipt of a delivery. mu is held.
 func (s *sessionSender) mayBeLazy(d *broker.Delivery) bool {
+	if s.receipts == noReceipts && s.pull == nil { // only the accept counts
+		return s.cons.transit.isLight() && !d.Again
+	}
 	few := len(s.pending) <= min(s.cons.window/4, maxLazyMessages)
 	small := s.sent.bytes+len(d.Message.Body) <= maxLazyBytes
 	return s.receipts == lazyReceipts && few && small && !d.Again && !s.cons.service.Budget.Above(50)

@@ -19,7 +19,7 @@ func submit(t *testing.T, s *Service, q message.DestinationRequest, body string)
 		t.Fatal(err)
 	}
 	answer := make(chan message.DestinationAnswer, 1)
-	s.Handle(from, append(head, "\n"+body...), func(_ uint64, a message.DestinationAnswer) { answer <- a })
+	s.Handle(from, append(head, "\n"+body...), replyFunc(func(_ uint64, a message.DestinationAnswer) { answer <- a }))
 	return answer
 }
 

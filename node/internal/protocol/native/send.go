@@ -28,10 +28,14 @@ func (s *Service) runEpoch() uint64 {
 func newEpoch() uint64 { return 1 + rand.Uint64N(1<<52) }
 
 func (r *request) confirm(at string, err error) {
-	if err == nil {
-		r.reply(200, message.DestinationAnswer{At: at, Epoch: r.service.runEpoch()})
-	} else if !errors.Is(err, journal.ErrStopped) { // otherwise only the next queue owner knows the result
+	switch {
+	case errors.Is(err, journal.ErrStopped): // only the next queue owner knows the result
+	case err != nil:
 		r.refuse(err)
+	case r.call != nil:
+		r.call.noteSent()
+	case !r.Posted:
+		r.responder.Reply(200, message.DestinationAnswer{At: at, Epoch: r.service.runEpoch()})
 	}
 }
 
@@ -45,7 +49,10 @@ func (r *request) send(to destinations.Resolution) {
 
 // store sends the request's message, unless it repeats an earlier request.
 func (r *request) store(to destinations.Resolution, confirm sendResult) {
-	put := func(done sendResult) { r.admit(to, done) }
+	put := func(done sendResult) {
+		r.call.noteSending()
+		r.admit(to, done)
+	}
 	if r.ID == "" || len(r.ID) > maxRequestID {
 		put(confirm)
 		return
@@ -123,7 +130,9 @@ func (r *request) message() (*broker.Message, error) {
 		}
 	}
 	var err error
-	if r.ReplyTo != "" {
+	if r.call != nil {
+		properties.ReplyTo = r.call.answers.replyTo
+	} else if r.ReplyTo != "" {
 		reply := destinations.Request{Transport: destinations.Native, Name: r.ReplyTo, User: user}
 		if properties.ReplyTo, err = r.service.Resolver.ReplyTo(reply); err != nil {
 			return nil, err

@@ -105,7 +105,7 @@ func (b *batchResults) end(index int, err error) {
 	}
 	answer := message.DestinationAnswer{At: b.at, Count: b.confirmed}
 	if b.err == nil {
-		b.request.reply(200, answer) // the parts are stored
+		b.request.responder.Reply(200, answer) // the parts are stored
 	} else {
 		b.request.finish(answer, b.err)
 	}

@@ -65,51 +65,71 @@ type Service struct {
 	clients  map[address.Address]*client // by runtime
 }
 
+// A Responder answers one request.
+type Responder interface {
+	// Reply sends an HTTP status code and a value as JSON, if the client waits for a response.
+	Reply(code uint64, answer any)
+	// Notify sends a value as JSON to a client that waits for no response.
+	Notify(notice any)
+	// Deliver sends bytes as the response. It ignores d.To.
+	Deliver(d services.Delivery)
+}
+
 // Handle serves a request after the earlier requests of the same client. It does not wait, and other clients do not
 // wait for the request. The caller must have verified from, which must be an address below the client's runtime URL.
-// reply gets an HTTP status code.
-func (s *Service) Handle(from string, value []byte, reply func(code uint64, answer message.DestinationAnswer)) {
+func (s *Service) Handle(from string, value []byte, responder Responder) {
 	s.start.Do(s.initialize)
 	sender, err := address.Parse(from)
 	runtime := sender.Entity()
 	if err != nil || !runtime.IsRuntime() {
-		reply(403, message.DestinationAnswer{
+		responder.Reply(403, message.DestinationAnswer{
 			Error: "NOT_AUTHORIZED(login)", Reason: "forbidden",
 			Text: "requests must come from an address below the client's runtime URL",
 		})
 		return
 	}
+	r := &request{service: s, runtime: runtime, size: len(value), responder: responder}
+	err = r.accept(value)
+	if err != nil {
+		r.refuse(err)
+	}
+	if r.Posted && r.Delivery != 0 {
+		r.settleJob(err)
+	}
+}
+
+// accept parses a request, and adds it to its client's task queue.
+func (r *request) accept(value []byte) error {
+	s := r.service
 	head, body, _ := bytes.Cut(value, []byte("\n"))
-	r := &request{service: s, runtime: runtime, size: len(value), reply: reply}
 	if err := r.decode(head); err != nil {
-		r.refuse(fmt.Errorf("the request's first line is not a valid JSON request: %w", err))
-		return
+		return fmt.Errorf("the request's first line is not a valid JSON request: %w", err)
 	}
 	if len(r.Life) > requestOverhead {
-		r.refuse(fmt.Errorf("life must be at most %d bytes", requestOverhead))
-		return
+		return fmt.Errorf("life must be at most %d bytes", requestOverhead)
 	}
 	if err := checkMirrored(r); err != nil {
-		r.refuse(err)
-		return
+		return err
 	}
 	if r.sends() {
-		if !s.order.admit(runtime, r.ID, r.AfterID) {
-			r.refuse(errStaleEpoch)
-			return
+		if !s.order.admit(r.runtime, r.ID, r.AfterID) {
+			return errStaleEpoch
 		}
 		r.body = body
 		if cap(value)-len(body) > len(body)/8 {
 			r.body = bytes.Clone(body) // the budget counts only the body, so it must not pin a larger buffer
 		}
 	}
+	if !r.releases() {
+		return r.enqueue(r.runtime.String(), r.serve)
+	}
 	// JSON may escape the reason, and a delivery's number has up to 16 digits.
 	usualSize := requestOverhead + 6*min(len(r.Reason), broker.MaxReason) + 17*min(len(r.Running), maxWindow)
-	if r.releases() && r.size <= usualSize {
-		s.schedule(runtime, r.serveInTurn) // never refused, or the client would hold its messages forever
-	} else if err := r.enqueue(runtime.String(), r.serve); err != nil {
-		r.refuse(err)
+	if r.size > usualSize {
+		return r.enqueue(r.runtime.String(), r.serveInTurn)
 	}
+	s.schedule(r.runtime, r.serveInTurn) // never refused, or the client would hold its messages forever
+	return nil
 }
 
 func (s *Service) initialize() {
@@ -129,6 +149,11 @@ type request struct {
 	// Wait is how many ms a send may wait for a rate limit or for room. Reply marks the answer to a request.
 	Wait  int64 `json:"wait"`
 	Reply bool  `json:"reply"`
+	// Call marks a send whose response is a worker's answer. Calls names such sends in a probe, by correlation ID.
+	Call  bool     `json:"call"`
+	Calls []string `json:"calls"`
+	// Posted marks a reply whose sender waits for no response. With To and Delivery, it also accepts that job.
+	Posted bool `json:"posted"`
 
 	service *Service
 	runtime address.Address
@@ -136,7 +161,9 @@ type request struct {
 	body    []byte
 	record  func() // stores the ID of a send with its message; may be nil
 	size    int    // of head and body
-	reply   func(code uint64, answer message.DestinationAnswer)
+
+	responder Responder
+	call      *call // nil unless Call is set
 
 	traceState string // see broker.Message; only of BeginSendAs
 	batchSize  int    // of the request that this send is a part of
@@ -266,7 +293,11 @@ func (r *request) serve() {
 	}
 	switch r.Do {
 	case "send":
-		r.withDestination(destinations.Send, r.send)
+		if err := r.beginCall(); err != nil {
+			r.refuse(err)
+		} else {
+			r.withDestination(destinations.Send, r.send)
+		}
 	case sendbatch.Operation:
 		r.withDestination(destinations.Send, r.sendBatch)
 	case "browse":
@@ -278,7 +309,11 @@ func (r *request) serve() {
 	case "temporary":
 		r.answer(r.temporary())
 	case "accept", "return", "close", "leave":
-		r.finish(r.release(), nil)
+		if r.Calls != nil {
+			r.answerProbe()
+		} else {
+			r.finish(r.release(), nil)
+		}
 	case "list":
 		r.finish(r.list())
 	case "peek", "purge", "requeue":
@@ -294,22 +329,32 @@ func (r *request) serve() {
 	}
 }
 
-func (r *request) refuse(err error) { r.replyWhenStored(errorAnswer(err)) }
+func (r *request) refuse(err error) {
+	if r.Posted {
+		r.refusePosted(err)
+		return
+	}
+	r.replyWhenStored(errorAnswer(err))
+	r.call.forget() // only now, or the answer to a probe could overtake the refusal
+}
 
 // replyWhenStored replies once a durable node has stored the request's effects. If storing fails, no reply is sent, and
 // the client repeats the request to the next node that owns the queues.
-func (r *request) replyWhenStored(code uint64, answer message.DestinationAnswer) {
-	if j := r.service.Broker.Local().Journal(); j != nil {
-		// only this path allocates, and it does not keep the body
-		reply := r.reply
-		kept := answer
-		j.AfterSync(func(err error) {
-			if err == nil {
-				reply(code, kept)
-			}
-		})
+func (r *request) replyWhenStored(code uint64, answer any) {
+	responder := r.responder // the callback must not keep the body
+	r.service.afterSync(func(err error) {
+		if err == nil {
+			responder.Reply(code, answer)
+		}
+	})
+}
+
+// afterSync calls done once a durable node has stored all changes so far.
+func (s *Service) afterSync(done func(error)) {
+	if j := s.Broker.Local().Journal(); j != nil {
+		j.AfterSync(done)
 	} else {
-		r.reply(code, answer)
+		done(nil)
 	}
 }
 

@@ -31,6 +31,13 @@ type delivering struct {
 
 func (r delivering) Deliver(d services.Delivery) { r.deliver(d) }
 
+// A replyFunc is a Responder for requests whose response is a message.DestinationAnswer.
+type replyFunc func(code uint64, answer message.DestinationAnswer)
+
+func (f replyFunc) Reply(code uint64, answer any) { f(code, answer.(message.DestinationAnswer)) }
+func (replyFunc) Notify(any)                      {}
+func (replyFunc) Deliver(services.Delivery)       {}
+
 const me = "runtime://a.example/rfvkpp36xteyyalqn6cyrytg2yq5jqmk"
 
 func newService(t *testing.T, b broker.Broker) *Service {
@@ -49,7 +56,7 @@ func ask(t *testing.T, s *Service, from string, q message.DestinationRequest) ui
 		t.Fatal(err)
 	}
 	codes := make(chan uint64, 1)
-	s.Handle(from, head, func(code uint64, _ message.DestinationAnswer) { codes <- code })
+	s.Handle(from, head, replyFunc(func(code uint64, _ message.DestinationAnswer) { codes <- code }))
 	return <-codes
 }
 
@@ -114,7 +121,7 @@ func TestClientsDoNotWaitForEachOther(t *testing.T) {
 	head := append([]byte(`{"do":"send","at":"queue:///away"}`+"\n"), make([]byte, maxQueuedBytes/8)...)
 	refused := make(chan uint64, 100)
 	for range 20 {
-		s.Handle(me+"/destinations", head, func(code uint64, _ message.DestinationAnswer) { refused <- code })
+		s.Handle(me+"/destinations", head, replyFunc(func(code uint64, _ message.DestinationAnswer) { refused <- code }))
 	}
 	select {
 	case code := <-refused:

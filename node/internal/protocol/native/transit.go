@@ -66,6 +66,9 @@ func (t *transit) releaseLane(size int) {
 	t.inLane.Add(-counted)
 }
 
+// isLight reports whether so little is in transit that no other message will wait for its acknowledgement.
+func (t *transit) isLight() bool { return t.posted.Load() <= maxLazyBytes && !t.budget.Above(50) }
+
 // maxYield is how long a consumer waits for the deliveries of others, whose clients may be stuck.
 const maxYield = 5 * time.Second
 

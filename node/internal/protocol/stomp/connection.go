@@ -140,10 +140,6 @@ func (c *connection) send(f *Frame) error {
 		return err
 	}
 	r, err := c.target(f)
-	dropped := c.dropsReply(f, err)
-	if dropped {
-		return nil
-	}
 	if err != nil {
 		return err
 	}

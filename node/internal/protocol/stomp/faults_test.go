@@ -266,12 +266,9 @@ func TestLateAcks(t *testing.T) {
 	c.refused("MALFORMED")
 }
 
-// Who answers somebody that is gone by then goes on with the others, unless he wants to know.
-func TestAnswerToSomebodyGone(t *testing.T) {
+func TestATemporaryQueueThatNeverExistedIsRefused(t *testing.T) {
 	c := login(t, serve(t, &Server{}, ""), stompheader.V12)
-	c.write("SEND\ndestination:temp-queue:///gone\n\nanswer\x00")
-	c.do("SEND", "x", "destination:/queue/q")
-	c.write("SEND\ndestination:temp-queue:///gone\nreceipt:r\n\nanswer\x00")
+	c.write("SEND\ndestination:temp-queue:///unknown\n\nanswer\x00")
 	c.refused("NOT_FOUND(temporary)")
 }
 

@@ -29,11 +29,7 @@ func (c *connection) forward(f *Frame, m *broker.Message) error {
 		kept.Headers = []Header{{"receipt", receipt}}
 	}
 	return cmp.Or(c.forwards.Send(c.server.Broker, c.source, m, func(err error) error {
-		dropped := false
-		if err != nil && m.To.Temporary {
-			dropped = c.dropsReply(kept, err)
-		}
-		if err != nil && !dropped {
+		if err != nil {
 			return &forwardError{err, kept}
 		}
 		if wanted {

@@ -12,10 +12,12 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/hyroute/hyroute/internal/testbed"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/tests/protocoltest"
+	"github.com/hyroute/hyroute/runtime/address"
 )
 
 // serve serves STOMP on this machine, and gives the address.
@@ -320,19 +322,10 @@ func TestTemporaryQueues(t *testing.T) {
 		t.Errorf("%v %s", m.Headers, m.Body)
 	}
 	asker.Close()
-	for { // its end is noticed, and then nothing is left
-		answerer.write("SEND\nreceipt:r\ndestination:" + strings.ReplaceAll(to, ":", `\c`) + "\n\n\x00")
-		f, err := answerer.in.Read()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if f.Command == "ERROR" {
-			if f.Value("message") != "NOT_FOUND(temporary)" || f.Value("receipt-id") != "r" {
-				t.Errorf("%v", f.Headers)
-			}
-			break
-		}
-	}
+	queue, err := address.Queue(to)
+	testbed.Check(t, err)
+	testbed.Eventually(t, "the end of the queue", func() bool { return !s.Broker.Has(queue) })
+	answerer.do("SEND", "late", "destination:"+strings.ReplaceAll(to, ":", `\c`)) // it is dropped, with a receipt
 }
 
 func TestDurableSubscription(t *testing.T) {

@@ -6,8 +6,6 @@ import (
 
 	"github.com/hyroute/hyroute/node/broker"
 	"github.com/hyroute/hyroute/node/destinations"
-	"github.com/hyroute/hyroute/node/drops"
-	"github.com/hyroute/hyroute/runtime/address"
 )
 
 const (
@@ -132,10 +130,6 @@ func (c *connection) try(all []sending, settlements []broker.Settlement, stale b
 			if again {
 				c.last = resolved{}
 				r, err := c.target(s.frame)
-				s.done = c.dropsReply(s.frame, err)
-				if s.done {
-					continue
-				}
 				if err != nil {
 					return err
 				}
@@ -158,19 +152,4 @@ func (c *connection) try(all []sending, settlements []broker.Settlement, stale b
 			return err
 		}
 	}
-}
-
-// dropsReply reports whether to drop a message silently, and counts the drop. That applies if err says that the
-// temporary destination was deleted and the sender wants no receipt. Otherwise each requester that leaves early would
-// cause the responder to be disconnected.
-func (c *connection) dropsReply(f *Frame, err error) bool {
-	refused, ok := errors.AsType[*address.DestinationError](err)
-	if !ok || refused.Code != address.DestinationMissing {
-		return false
-	}
-	_, asks := f.Get("receipt")
-	if !asks {
-		c.server.Drops.Add(drops.Deleted, "a temporary destination", 1)
-	}
-	return !asks
 }

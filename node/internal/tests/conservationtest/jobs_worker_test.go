@@ -1,9 +1,6 @@
 package conservationtest
 
 import (
-	"context"
-	"errors"
-	"net"
 	"sync"
 	"time"
 
@@ -13,10 +10,9 @@ import (
 
 // A worker is one run of a program that consumes jobs. jobWorld.mu guards the last fields.
 type worker struct {
-	world     *jobWorld
-	runtime   *host.Runtime
-	router    *testbed.Router
-	consumers []*host.Consumer
+	world  *jobWorld
+	router *testbed.Router
+	retire func() // ends it as the guide says
 
 	dead, leaving bool
 	blockedUntil  time.Time
@@ -28,27 +24,49 @@ type span struct{ from, to time.Time }
 func (s span) overlaps(other span) bool { return !s.from.After(other.to) && !other.from.After(s.to) }
 
 func (w *jobWorld) startWorker() {
-	k := &worker{world: w, router: w.node.StartRouter()}
-	k.router.Up.SetShape(testbed.Shape{Delay: w.delay})
-	k.router.Down.SetShape(testbed.Shape{Delay: w.delay})
-	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
-		if k.pause() > 0 {
-			return nil, errors.New("the worker does not run")
+	k := &worker{world: w}
+	w.site.launch(k)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.workers = append(w.workers, k)
+}
+
+func (k *worker) useRouter(router *testbed.Router) {
+	k.router = router
+	router.Up.SetShape(testbed.Shape{Delay: k.world.delay})
+	router.Down.SetShape(testbed.Shape{Delay: k.world.delay})
+}
+
+// consume makes a Go runtime the worker.
+func (k *worker) consume(r *host.Runtime) {
+	w := k.world
+	handle := func(d *host.Delivered) error {
+		answer, err := k.handle(d.Text(), func(answer string) { _ = d.Reply(answer) })
+		switch answer {
+		case "":
+			return err
+		case unsendable:
+			return d.Reply(func() {})
 		}
-		return w.node.Network.Dial(ctx, network, address)
+		return d.Reply(answer)
 	}
-	k.runtime = w.node.ConnectThrough(k.router, host.Options{Dial: dial})
 	var consumers []*host.Consumer
 	for _, name := range w.queues {
 		// A job can crash the worker before it has started all its consumers.
-		if c, err := k.runtime.Queue(name).Consume(w.ctx, k.handle, w.options); err == nil {
+		if c, err := r.Queue(name).Consume(w.ctx, handle, w.options); err == nil {
 			consumers = append(consumers, c)
 		}
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	k.consumers = consumers
-	w.workers = append(w.workers, k)
+	k.retire = func() {
+		var closing sync.WaitGroup
+		for _, c := range consumers {
+			closing.Go(func() { _ = c.CloseAndWait(w.ctx) })
+		}
+		closing.Wait()
+		if k.awaitRunning() {
+			r.Close()
+		}
+	}
 }
 
 // pause returns for how long the worker does nothing.
@@ -71,20 +89,33 @@ func (k *worker) awaitRunning() bool {
 	return true
 }
 
-func (k *worker) handle(d *host.Delivered) error {
+// unsendable stands for an answer that cannot be sent.
+const unsendable = "unsendable"
+
+// handle runs a job. It returns the answer with which the handler ends, if any.
+func (k *worker) handle(id string, replyEarly func(answer string)) (answer string, err error) {
 	w := k.world
 	if !k.awaitRunning() {
-		return w.ctx.Err()
+		return "", w.ctx.Err()
 	}
-	j, r := w.begin(k, d.Text())
+	j, r := w.begin(k, id)
+	if j.early {
+		replyEarly("answer " + id)
+	}
 	w.sleep(j.takes)
 	if k.awaitRunning() && j.kind == crashing {
 		k.crash(j.silently)
 	}
 	if !k.awaitRunning() {
-		return w.ctx.Err()
+		return "", w.ctx.Err()
 	}
-	return w.finish(j, r)
+	switch err := w.finish(j, r); {
+	case err != nil || !j.request || j.early:
+		return "", err
+	case j.kind == unanswerable:
+		return unsendable, nil
+	}
+	return "answer " + id, nil
 }
 
 // crash ends the worker without a word, and starts its successor. silently loses the bytes that are on their way.
@@ -101,6 +132,7 @@ func (k *worker) crash(silently bool) {
 	if silently {
 		k.router.Forget()
 	} else {
+		k.router.PointAt("ws://127.0.0.1:1/ws")
 		k.router.Cut()
 	}
 	if !k.leaving {
@@ -119,16 +151,4 @@ func (k *worker) block(length time.Duration) {
 	k.blockedUntil = time.Now().Add(length)
 	k.outages = append(k.outages, span{time.Now(), k.blockedUntil.Add(reconnectTime)})
 	k.router.Forget()
-}
-
-// retire ends the worker as the guide says.
-func (k *worker) retire() {
-	var closing sync.WaitGroup
-	for _, c := range k.consumers {
-		closing.Go(func() { _ = c.CloseAndWait(k.world.ctx) })
-	}
-	closing.Wait()
-	if k.awaitRunning() {
-		k.runtime.Close()
-	}
 }

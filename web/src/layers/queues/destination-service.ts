@@ -1,6 +1,6 @@
-import type { Deferred } from "../../base/async.ts";
+import { type Deferred, deferred } from "../../base/async.ts";
 import { concat } from "../../base/bytes.ts";
-import { HyrouteError } from "../../base/errors.ts";
+import { HyrouteError, rejection } from "../../base/errors.ts";
 import { badOption, defaultDeadline } from "../../base/options.ts";
 import type { Slot } from "../../base/resource.ts";
 import { Sequencer } from "../../base/sequencer.ts";
@@ -8,22 +8,21 @@ import { type Body, formCbor, formJson, formText } from "../../base/value.ts";
 import { runOf, setUp } from "../hibernation.ts";
 import type { Layer, Port, TimeLimit, Work } from "../port.ts";
 import { closeTime, sleep, withFreshLogin, within } from "../waiting.ts";
-import { Answers, type Caller } from "./answers.ts";
 import { readPages } from "./browse.ts";
-import { QueueConsumer, type SavedConsumer } from "./consumer.ts";
-import { isCborType } from "./delivered.ts";
+import { type JobHandler, QueueConsumer, type SavedConsumer } from "./consumer.ts";
+import { isCborType, readJob, toDelivered } from "./delivered.ts";
 import {
   type BrowseOptions,
   type ConsumeOptions,
   type Consumer,
   type Delivered,
-  type Handler,
   type Properties,
   type PropertyValue,
   qualify,
 } from "./destinations.ts";
 import { Intake } from "./intake.ts";
 import { extendedFields, selectorOf } from "./properties.ts";
+import { maxQuickReply, type Replies } from "./replies.ts";
 import { type Head, line, Requests, retryDelay } from "./requests.ts";
 import { SendOrder } from "./send-order.ts";
 import { TopicServices } from "./topic-services.ts";
@@ -36,14 +35,6 @@ const contentTypes: Readonly<Record<number, string>> = {
   [formCbor]: "application/cbor",
 };
 
-// The largest body that may take the lane of the acknowledgements. host/internal/queues/reply.go has the same value.
-const maxQuickReply = 1024;
-
-/** Whether a message is a small reply that needs no permission. */
-function isQuickReply(at: string, { role, bytes }: Outgoing): boolean {
-  return role === "reply" && at.startsWith("temp-") && !(bytes instanceof Promise) && bytes.length <= maxQuickReply;
-}
-
 /** A message for a queue or topic, as captured at the call. */
 export interface Outgoing extends Body {
   readonly properties: Omit<Properties, "headers" | "ttl" | "properties">;
@@ -53,9 +44,12 @@ export interface Outgoing extends Body {
   readonly signal: AbortSignal | undefined;
   /** When the deadline passes, on the port's clock. */
   readonly due: number;
-  readonly result: Deferred<void>;
-  /** A request expires at `due`. A reply is still taken while the runtime closes. */
-  readonly role: "request" | "reply" | undefined;
+  /** Has a value only for a call. */
+  readonly result: Deferred<Delivered | undefined>;
+  /** Set for a call: a send that resolves with a worker's answer, and expires at `due`. It is the correlation ID. */
+  readonly call?: string;
+  /** Set for a reply, which is still taken while the runtime closes. */
+  readonly replies?: Replies;
   /** The node may have the message. */
   posted: boolean;
 }
@@ -70,10 +64,11 @@ export class DestinationService implements Layer, Work {
   readonly #order = new Sequencer();
   // The sends that are under way, or that wait for a Blob.
   readonly #sending = new Set<Outgoing>();
+  // The calls among them, with their destinations.
+  readonly #calls = new Map<Outgoing, string>();
   readonly #sends: SendOrder;
-  #answers: Answers | undefined;
   // Set by a drain: the requests that were waiting when it began. Later ones might never cease.
-  #earlierCalls: Caller[] | undefined;
+  #earlierCalls: Outgoing[] | undefined;
   // Why no more calls are taken. Sends that were taken go on until the requests end.
   #closed: HyrouteError | undefined;
 
@@ -97,17 +92,17 @@ export class DestinationService implements Layer, Work {
     return (
       [...this.#consumers].some((consumer) => consumer.idle) ||
       [...this.#intakes].some((intake) => intake.opening) ||
-      !!this.#earlierCalls?.some((caller) => this.#answers!.callers.has(caller))
+      !!this.#earlierCalls?.some((call) => this.#calls.has(call))
     );
   }
 
-  calls(): Iterable<Caller> {
-    return this.#answers?.callers ?? [];
+  calls(): Iterable<object> {
+    return this.#calls.keys();
   }
 
   // A cycle of calls that has one to a name is broken by the listeners of that name.
   admit(_stalled: boolean, own: boolean): void {
-    this.#earlierCalls ??= [...this.calls()];
+    this.#earlierCalls ??= [...this.#calls.keys()];
     for (const intake of this.#intakes) intake.admit(own);
   }
 
@@ -118,12 +113,12 @@ export class DestinationService implements Layer, Work {
     throw new HyrouteError("bad-address", `${kind} ${JSON.stringify(name)}: ${result.problem}`, { reason: "bad-name" });
   }
 
-  /** Sends a message and settles its `result`. */
-  send(kind: string, name: string, message: Outgoing): void {
+  /** Sends a message and settles its `result`. Returns true for a reply that needs no waiting. */
+  send(kind: string, name: string, message: Outgoing): boolean {
     const at = this.address(kind, name);
-    const closed = message.role === "reply" ? this.#requests.ended : this.#closed;
+    const { form, bytes, properties, headers, ttl, result, call, replies } = message;
+    const closed = replies ? this.#requests.ended : this.#closed;
     if (closed) throw closed;
-    const { form, bytes, properties, headers, ttl, result } = message;
     const contentType = properties.contentType ?? contentTypes[form];
     if (form === formCbor && !isCborType(contentType)) {
       throw new HyrouteError(
@@ -140,55 +135,57 @@ export class DestinationService implements Layer, Work {
       contentType,
       text: form === formText || form === formJson,
       ttl,
-      reply: message.role === "reply" || undefined,
+      reply: replies && true,
     };
-    const quick = isQuickReply(at, message);
-    const post = (body: Uint8Array): void => {
-      const posted = quick ? this.#postReply(at, head, body, message) : this.#post(at, head, body, message);
-      posted.then(() => result.resolve(), result.reject);
+    const small = !(bytes instanceof Promise) && bytes.length <= maxQuickReply;
+    if (replies && small && at.startsWith("temp-") && this.#port.node().connected) {
+      replies.post({ ...head, posted: true, wait: defaultDeadline }, bytes);
+      return true;
+    }
+    replies?.release();
+    const forget = (): void => {
+      this.#sending.delete(message);
+      this.#calls.delete(message);
     };
-    const forget = (): boolean => this.#sending.delete(message);
     this.#sending.add(message);
     result.promise.then(forget, forget);
-    if (!(bytes instanceof Promise) && (quick || !this.#order.has(at))) post(bytes);
+    if (call) this.#calls.set(message, at);
+    const { connected, opening } = this.#port.node();
+    const enqueue = (): void => this.#enqueue(at, head, message);
+    // A call must not wait in the session, where its time to live would not run.
+    if (!call || connected || opening) enqueue();
+    else this.#awaitConnection(result.promise).then(enqueue, result.reject);
+    return false;
+  }
+
+  // Posts a message after the earlier ones to its destination, which may be waiting for a Blob.
+  #enqueue(at: string, head: Head, message: Outgoing): void {
+    const { bytes, result } = message;
+    const post = (body: Uint8Array): void => {
+      this.#post(at, head, body, message).then(result.resolve, result.reject);
+    };
+    if (!(bytes instanceof Promise) && !this.#order.has(at)) post(bytes);
     else {
       this.#order.add(at, async () => {
-        await Promise.race([result.promise, bytes]).then((body) => body && post(body), result.reject);
+        await Promise.race([result.promise as Promise<undefined>, bytes]).then(
+          (body) => body && post(body),
+          result.reject,
+        );
       });
     }
   }
 
-  /** Sends a request once its answer can arrive. The caller's `answer` gets any failure. */
-  async request(name: string, message: Outgoing, caller: Caller): Promise<void> {
-    if (this.#closed) throw this.#closed;
-    this.#answers ??= new Answers(this.#port, {
-      create: (slot) => this.#createTemporary(slot),
-      consume: (at, handler, slot) => this.#consume(at, handler, {}, slot),
-    });
-    Object.assign(message.properties, await this.#answers.add(caller));
-    this.send("queue", name, message);
-    await message.result.promise;
+  // The change `up` can come before the node has answered the login.
+  #awaitConnection(ended: Promise<unknown>): Promise<unknown> {
+    const up = deferred();
+    const stop = this.#port.watch((change) => change === "up" && up.resolve());
+    const connected = Promise.race([ended, up.promise, this.#port.ready()]);
+    connected.then(stop, stop);
+    return connected;
   }
 
-  /**
-   * Waits for a reply that was sent, unless it is small and needs no permission: the job's acknowledgement then follows
-   * it, so the handler may go on. It is no error if the caller's temporary queue is gone.
-   */
-  async awaitReply(replyTo: string, message: Outgoing): Promise<void> {
-    const { result } = message;
-    if (!replyTo.startsWith("temp-")) return result.promise;
-    const sent = result.promise.catch((error: HyrouteError) => {
-      if (error.reason !== "not-found") throw error;
-    });
-    if (!isQuickReply(replyTo, message) || !this.#port.node().connected) return sent;
-    sent.catch((cause) =>
-      this.#port.warn({ code: "undelivered", text: `a reply may be lost: ${cause.message}`, cause }),
-    );
-  }
-
-  async consume(kind: string, name: string, handler: Handler, options: ConsumeOptions): Promise<Consumer> {
+  async consume(kind: string, name: string, handler: JobHandler, options: ConsumeOptions): Promise<Consumer> {
     const at = this.address(kind, name);
-    if (typeof handler !== "function") throw badOption(`${at}: handler`, "a function", handler);
     const start = (slot?: Slot<SavedConsumer>): Promise<QueueConsumer> => this.#consume(at, handler, options, slot);
     const consumer = await setUp(this.#port, "consumer", options.durable || at, start);
     const intake = new Intake(consumer, (concurrency) =>
@@ -202,7 +199,7 @@ export class DestinationService implements Layer, Work {
 
   async #consume(
     at: string,
-    handler: Handler,
+    handler: JobHandler,
     options: ConsumeOptions,
     slot?: Slot<SavedConsumer>,
   ): Promise<QueueConsumer> {
@@ -251,6 +248,9 @@ export class DestinationService implements Layer, Work {
   async flush(limit: TimeLimit): Promise<void> {
     for (const consumer of this.#consumers) consumer.stop();
     this.#refuse(new HyrouteError("closed", "this runtime is closed"));
+    // The receipt for this message also covers the lazy ones before it.
+    if (this.#requests.notices.size > 0 && this.#port.node().connected)
+      this.#requests.notifyOnce({ do: "accept" }).catch(() => undefined);
     await this.#awaitHandlers();
     const work = [...[...this.#sending].map(({ result }) => result.promise), ...this.#requests.notices];
     await Promise.race([limit.over, Promise.all(work.map((done) => done.then(limit.renew, limit.renew)))]);
@@ -315,7 +315,7 @@ export class DestinationService implements Layer, Work {
 
   #refuse(error: HyrouteError): void {
     this.#closed = error;
-    this.#answers?.stop(error);
+    for (const [{ result, posted }, at] of this.#calls) result.reject(rejection(error.code, at, posted));
     for (const consumer of this.#consumers) consumer.stop();
   }
 
@@ -324,31 +324,26 @@ export class DestinationService implements Layer, Work {
     return Math.max(1, Math.floor(due - this.#port.now()));
   }
 
-  // It takes no place among the sends, which may wait or use another lane, where the acknowledgement would overtake it.
-  #postReply(at: string, head: Head, body: Uint8Array, message: Outgoing): Promise<unknown> {
-    const { due, signal } = message;
-    const id = crypto.getRandomValues(new Uint32Array(3)).join(".");
-    const encode = (): Uint8Array => {
-      message.posted = true;
-      return concat([line({ ...head, id, wait: this.#timeLeft(message) }), body]);
-    };
-    return this.#requests.repeat(at, { due, signal, encode });
-  }
-
-  async #post(at: string, head: Head, body: Uint8Array, message: Outgoing): Promise<void> {
-    const { due, signal } = message;
+  async #post(at: string, head: Head, body: Uint8Array, message: Outgoing): Promise<Delivered | undefined> {
+    const { due, signal, call } = message;
     const place = this.#sends.add();
+    if (call) {
+      Object.assign(head, { call: true, correlationId: call, life: runOf(this.#port) });
+      this.#requests.holdsResources = true;
+    }
     const encode = (maybe: boolean): Uint8Array => {
       message.posted = true;
       const wait = this.#timeLeft(message);
-      if (message.role === "request") head.ttl = Math.min(message.ttl || Infinity, wait);
+      if (call) head.ttl = Math.min(message.ttl || Infinity, wait);
       // The ID lets the node recognise a retry.
       return concat([line({ ...head, id: place.id, afterId: place.previous?.id, try: maybe ? 2 : 1, wait }), body]);
     };
     const pause = (): Promise<void> => this.#sends.turn(place);
+    const lazy = !!call && body.length <= maxQuickReply;
     try {
       if (this.#sends.paused) await pause();
-      await this.#requests.repeat(at, { due, place, signal, encode, pause });
+      const response = await this.#requests.repeat<Uint8Array>(at, { due, place, call, lazy, signal, encode, pause });
+      return call ? toDelivered(readJob(response)) : undefined;
     } finally {
       this.#sends.remove(place);
     }

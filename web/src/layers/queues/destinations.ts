@@ -109,17 +109,17 @@ export interface Queue<T = unknown> {
   consume(handler: Handler<T>, options?: ConsumeOptions): Promise<Consumer>;
 }
 
-/** The queue that a runtime returns. */
-export interface BrowsableQueue<T = unknown> extends Queue<T> {
+/** The queue that a runtime returns. `Reply` is the type of the answers to its requests. */
+export interface BrowsableQueue<T = unknown, Reply = unknown> extends Queue<T> {
   /** Yields the waiting messages in delivery order, and leaves them in the queue. */
   browse(options?: BrowseOptions): AsyncIterable<Delivered<T>>;
   /**
-   * Sends a value, and resolves with the answer that a consumer gives with `reply`. Rejects with `no-answer` at the
-   * deadline. A request that no consumer has begun by then expires. A runtime's queue always has this method, but a
-   * test double need not.
+   * Sends a value, and resolves with the answer that a consumer gives with `reply`. Rejects with `listener-failed` as
+   * soon as the request is given up or its answer cannot be sent, and with `no-answer` at the deadline. A request that
+   * no consumer has begun by then expires.
    */
-  request?<Answer = unknown>(value: T, options?: QueueRequestOptions): Promise<Delivered<Answer>>;
-  consume(handler: (message: QueueMessage<T>) => unknown, options?: ConsumeOptions): Promise<Consumer>;
+  request<Answer extends Reply = Reply>(value: T, options?: QueueRequestOptions): Promise<Delivered<Answer>>;
+  consume(handler: (message: QueueMessage<T, Reply>) => unknown, options?: ConsumeOptions): Promise<Consumer>;
 }
 
 /** Options of `BrowsableQueue.request`, which sets `replyTo` and `correlationId` itself. */
@@ -131,13 +131,12 @@ export interface QueueRequestOptions extends Omit<PublishOptions, "replyTo" | "c
 }
 
 /** A message that a handler gets from a queue. */
-export interface QueueMessage<T = unknown> extends Delivered<T> {
+export interface QueueMessage<T = unknown, Reply = unknown> extends Delivered<T> {
   /**
    * Sends an answer to `replyTo`, with the message's `correlationId`, or else its `messageId`. Rejects with
-   * `bad-address` if there is no `replyTo`, but not if the caller has gone. A runtime's message always has this method,
-   * but a test double's need not.
+   * `bad-address` if there is no `replyTo`, but not if the caller has gone.
    */
-  reply?(value: unknown, options?: PublishOptions): Promise<void>;
+  reply(value: Reply, options?: PublishOptions): Promise<void>;
 }
 
 /** A topic on the node: each message goes to every subscriber. */
