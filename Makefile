@@ -298,7 +298,7 @@ idle-%:
 
 ## Benchmarks
 
-bench: ## run benchmarks; BENCH=p2p, door, machine, edge, yjs, requests, stores, spread, destinations or node (see bench/README.md)
+bench: ## run benchmarks; BENCH=p2p, door, machine, edge, yjs, requests, jobs, stores, spread, destinations or node (see bench/README.md)
 	@bench/run
 
 bin/centrifugo: $(CENTRIFUGO)

@@ -17,7 +17,7 @@ import (
 // In a JSON value, digits alone are an exact integer, and a large float has a fraction (docs/values.md).
 const (
 	maxSafeInteger = 1<<53 - 1
-	unsafeDigits   = 16   // of the integers just above maxSafeInteger
+	firstUnsafe    = "9007199254740992"
 	maxDigits      = 4096 // reading a longer integer would let a message block its receiver
 )
 
@@ -29,7 +29,11 @@ func mayHaveUnsafeInteger(text []byte) bool {
 	for i, c := range text {
 		if c < '0' || c > '9' {
 			start = i + 1
-		} else if i+1-start == unsafeDigits && (start == 0 || text[start-1] != '.' && text[start-1] != '"') {
+			continue
+		}
+		digits := text[start : i+1]
+		large := len(digits) > len(firstUnsafe) || len(digits) == len(firstUnsafe) && string(digits) >= firstUnsafe
+		if large && (start == 0 || text[start-1] != '.' && text[start-1] != '"') {
 			return true
 		}
 	}

@@ -303,6 +303,8 @@ func (r *Runtime) post(d Draft, kind func(*message.Content, *posted)) *Sent {
 	var own, ok bool
 	if d.Internal.More {
 		ok = r.inbox.putDeferred(postInput{p})
+	} else if d.Internal.Queued {
+		ok = r.inbox.put(postInput{p})
 	} else {
 		own, ok = r.inbox.putOrRun(postInput{p})
 	}

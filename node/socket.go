@@ -313,8 +313,9 @@ func (s *socket) checkQueued(result queueResult) bool {
 }
 
 const (
-	maxInline   = 4 << 10          // largest message that a sender writes inline; small enough to be buffered
-	fanOutPause = time.Millisecond // frames that are closer together than this are worth batching
+	maxInline = 4 << 10 // largest message that a sender writes inline; small enough to be buffered
+	// fanOutPause is about the time that a writer goroutine takes to start, so it could not batch frames further apart.
+	fanOutPause = 100 * time.Microsecond
 )
 
 // started is the origin of the monotonic times in socket.served.

@@ -14,6 +14,9 @@ type Options struct {
 	Automatic bool
 	// More says that another message follows at once, so both can share a step of the core.
 	More bool
+	// Queued leaves the message to the runtime's own goroutine even if that is idle, so that it shares a step with the
+	// messages that the sender may post next.
+	Queued bool
 	// From and To, unless both are zero, are the draft's addresses, already parsed.
 	From, To address.Address
 	// Left, if set, is called on the runtime's loop whenever a part of the message is first sent in a session. whole

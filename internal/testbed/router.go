@@ -100,6 +100,17 @@ func (r *Router) Cut() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.countFault()
+	r.closeAll()
+}
+
+// CutAny is Cut for a client that may have no connection just now.
+func (r *Router) CutAny() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.closeAll()
+}
+
+func (r *Router) closeAll() {
 	for _, connection := range r.open {
 		connection.Close()
 	}

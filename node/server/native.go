@@ -57,7 +57,6 @@ func connectNative(
 		Broker: s.Broker, Resolver: s.Resolver, Auth: s.Auth, Budget: s.Budget, Logger: s.Logger, Runtime: n,
 		Topics: owner, Drops: s.Drops,
 	}
-	n.service.ReportFailures()
 	hooks := sessioncost.Hooks(s.Budget, slices.Concat(native.Lanes(), rooms.Lanes())...)
 	hooks.Presence = n.service.Present
 	hooks.Outdated = s.node.RefuseOutdated
@@ -87,6 +86,7 @@ func connectNative(
 		r.Close()
 		return nil, fmt.Errorf("start the queue service: %w", err)
 	}
+	n.service.Start(r.Done())
 	n.service.StartFeeds(r.Done(), s.node.Feeds(), s.windows)
 	n.stopWatching = s.node.WatchRuns(n.connectionChanged)
 	return n, nil
@@ -133,7 +133,7 @@ func (n *nativeService) close() {
 
 // Deliver implements services.Runtime.
 func (n *nativeService) Deliver(d services.Delivery) {
-	options := delivery.Options{Sliding: true, Lazy: d.Lazy, From: n.from, To: d.To, Done: d.Done}
+	options := delivery.Options{Sliding: true, Lazy: d.Lazy, Queued: true, From: n.from, To: d.To, Done: d.Done}
 	n.runtime.Post(host.Draft{Lane: d.Lane, Value: d.Value, Deadline: deliveryTimeout, Internal: options})
 }
 

@@ -1,18 +1,20 @@
 package serial
 
 import (
+	"runtime"
 	"sync"
 	"sync/atomic"
 )
 
-// Queues is a set of named task queues. A queue runs its tasks in order on its own goroutine, which exists only while
-// the queue has tasks. The zero value is ready to use.
+// Queues is a set of named task queues. A queue runs its tasks in order on a goroutine that it has to itself for as
+// long as it has tasks. The zero value is ready to use.
 type Queues struct {
 	unfinished atomic.Int64 // total size of the tasks that have not returned
 
 	mu       sync.Mutex
 	byName   map[string]queue
 	progress chan struct{} // closed when a task returns or a queue ends; nil if nobody waits for that
+	standby  chan string   // passes the name of a queue to an idle goroutine of KeepWorkers; nil without those
 }
 
 // A queue holds the tasks that its goroutine has not taken yet, and their total size.
@@ -72,9 +74,37 @@ func (s *Queues) add(name string, t task) {
 	q, busy := s.byName[name]
 	s.byName[name] = queue{append(q.tasks, t), q.size + t.size}
 	s.unfinished.Add(int64(t.size))
-	if !busy {
+	if busy {
+		return
+	}
+	select {
+	case s.standby <- name:
+	default:
 		go s.run(name)
 	}
+}
+
+// KeepWorkers keeps a goroutine for each processor until done is closed. A queue uses one of those if any is idle,
+// because a new goroutine would have to grow its stack for each lone task.
+func (s *Queues) KeepWorkers(done <-chan struct{}) {
+	standby := make(chan string)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.standby = standby
+	for range runtime.GOMAXPROCS(0) {
+		go func() {
+			for name := range standby {
+				s.run(name)
+			}
+		}()
+	}
+	go func() {
+		<-done
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.standby = nil
+		close(standby)
+	}()
 }
 
 // Waiting returns how many bytes wait in a queue.

@@ -48,18 +48,16 @@ func failureIn(m *broker.Message) error {
 	return &callFailure{reason, string(m.Body[:min(len(m.Body), broker.MaxReason)])}
 }
 
-// ReportFailures tells callers of the requests that the broker gives up.
-func (s *Service) ReportFailures() {
-	s.Broker.Local().WatchGivenUp(func(g broker.GivenUp) {
-		m := g.Message
-		switch {
-		case m.To.Routing == address.Multicast && m.To.Queue == "": // another subscriber may answer
-		case g.Rejected:
-			s.tellCaller(m.ReplyTo, m.CorrelationID, callFailure{permanentError, g.Reason})
-		default: // the text of an unexpected error is for the operator, and the caller may be a stranger
-			s.tellCaller(m.ReplyTo, m.CorrelationID, callFailure{reason: outOfAttempts})
-		}
-	})
+// noteGivenUp tells the caller of a request that the broker has given up.
+func (s *Service) noteGivenUp(g broker.GivenUp) {
+	m := g.Message
+	switch {
+	case m.To.Routing == address.Multicast && m.To.Queue == "": // another subscriber may answer
+	case g.Rejected:
+		s.tellCaller(m.ReplyTo, m.CorrelationID, callFailure{permanentError, g.Reason})
+	default: // the text of an unexpected error is for the operator, and the caller may be a stranger
+		s.tellCaller(m.ReplyTo, m.CorrelationID, callFailure{reason: outOfAttempts})
+	}
 }
 
 // tellCaller sends a failure to a reply address, if that is a call's. It does not block or call the broker.

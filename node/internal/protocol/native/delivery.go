@@ -56,11 +56,20 @@ func (s *sessionSender) transmit(t transmission, d *broker.Delivery) bool {
 		return false
 	}
 	d.Seen()
-	s.outage.inFlight++
-	s.postWhenStored(append(head, body...), s.mayBeLazy(d), func(err error) {
+	lazy := s.mayBeLazy(d)
+	// A small job needs no task for its receipt: only the accept counts, and that sends whatever waits for room.
+	followed := !lazy || !s.cons.hasJobs()
+	if followed {
+		s.outage.inFlight++
+	}
+	s.postWhenStored(append(head, body...), lazy, func(err error) {
 		s.cons.transit.releaseMemory(size)
 		s.cons.transit.releaseLane(encoded)
-		service.tasks.Add(outcomeQueue, 0, func() { s.transmitted(t, err) })
+		if followed {
+			service.tasks.Add(outcomeQueue, 0, func() { s.transmitted(t, err) })
+		} else if err != nil {
+			s.Ended(err)
+		}
 	})
 	return true
 }

@@ -65,6 +65,12 @@ type Service struct {
 	clients  map[address.Address]*client // by runtime
 }
 
+// Start begins the work that no request asks for. done is closed when the service's runtime has ended.
+func (s *Service) Start(done <-chan struct{}) {
+	s.tasks.KeepWorkers(done)
+	s.Broker.Local().WatchGivenUp(s.noteGivenUp)
+}
+
 // A Responder answers one request.
 type Responder interface {
 	// Reply sends an HTTP status code and a value as JSON, if the client waits for a response.

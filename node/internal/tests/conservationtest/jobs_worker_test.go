@@ -133,7 +133,7 @@ func (k *worker) crash(silently bool) {
 		k.router.Forget()
 	} else {
 		k.router.PointAt("ws://127.0.0.1:1/ws")
-		k.router.Cut()
+		k.router.CutAny()
 	}
 	if !k.leaving {
 		w.background.Go(func() {
