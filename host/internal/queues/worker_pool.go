@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // A job is a delivery that is ready for its handler.
@@ -16,6 +17,12 @@ type job struct {
 // A workerPool runs jobs concurrently, except that the jobs of one group run one at a time and in order. The consumer's
 // credit bounds the number of queued jobs.
 type workerPool struct {
+	// If until is set, one goroutine waits for a job on standby until that is closed, because a new one would have to
+	// grow its stack for each lone job.
+	until   <-chan struct{}
+	standby chan job
+	waits   atomic.Bool
+
 	mu     sync.Mutex
 	idle   int              // how many more workers may start
 	ready  []job            // at most one job per group
@@ -23,7 +30,7 @@ type workerPool struct {
 }
 
 func newWorkerPool(concurrency int) *workerPool {
-	return &workerPool{idle: concurrency, behind: map[string][]job{}}
+	return &workerPool{idle: concurrency, standby: make(chan job), behind: map[string][]job{}}
 }
 
 // add starts or queues a job. It never blocks, and reports whether the job has to wait.
@@ -42,7 +49,11 @@ func (p *workerPool) add(j job) (waits bool) {
 		return true
 	}
 	p.idle--
-	go p.work(j)
+	select {
+	case p.standby <- j:
+	default:
+		go p.work(j)
+	}
 	return false
 }
 
@@ -62,8 +73,25 @@ func (p *workerPool) waiting() (n int) {
 }
 
 func (p *workerPool) work(j job) {
-	for more := true; more; j, more = p.next(j.group) {
+	for more := true; more; {
 		j.run()
+		if j, more = p.next(j.group); !more {
+			j, more = p.awaitJob()
+		}
+	}
+}
+
+// awaitJob keeps the calling goroutine on standby, unless another one is.
+func (p *workerPool) awaitJob() (j job, found bool) {
+	if p.until == nil || p.waits.Swap(true) {
+		return job{}, false
+	}
+	defer p.waits.Store(false)
+	select {
+	case j = <-p.standby:
+		return j, true
+	case <-p.until:
+		return job{}, false
 	}
 }
 

@@ -26,6 +26,7 @@ type answers struct {
 	client  *client
 	replyTo string
 	source  broker.Consumer
+	roomy   bool   // the queue's limits leave room for answers that wait for a lazy receipt
 	losses  uint64 // the queue's revision that the client knows of; only the client's task queue uses it
 	inLane  atomic.Int64
 
@@ -49,6 +50,7 @@ func (r *request) openAnswers(c *client) (*answers, error) {
 		return nil, err
 	}
 	a := &answers{service: s, client: c, replyTo: made.Destination.String(), calls: map[string]*call{}}
+	a.roomy = receiptModeFor(s.Resolver.Settings(made.Name)) == lazyReceipts
 	a.transit = transit{budget: s.Budget, inLane: &a.inLane}
 	queue, err := s.Broker.Queue(made.Destination)
 	if err == nil {
@@ -133,12 +135,13 @@ func (a *answers) post(c *call) bool {
 		a.transit.releaseMemory(size)
 		return false
 	}
-	d := services.Delivery{Value: append(head, m.Body...), Lazy: a.transit.isLight(), Done: func(err error) {
+	lazy := a.roomy && a.transit.isLight()
+	d := services.Delivery{Value: append(head, m.Body...), Lazy: lazy, Done: func(err error) {
 		a.transit.releaseMemory(size)
 		a.transit.releaseLane(encoded)
 		a.later(func() { a.posted(c, err) })
 	}}
-	if !d.Lazy {
+	if !lazy {
 		d.Lane = answerLane
 	}
 	responder := c.responder
