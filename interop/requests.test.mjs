@@ -77,6 +77,58 @@ test("AMQP asks, by correlation ID or message ID, and answers", async (t) => {
   assert.equal((await me.queue("by-amqp").request("pears")).text(), "pears!");
 });
 
+// Asks a queue, and leaves once `taken` says that a worker has the request.
+async function askAndLeave(queue, taken) {
+  const caller = await connect(node.ws, { WebSocket, direct: false });
+  const failed = assert.rejects(caller.queue(queue).request("late"), { code: "closed" });
+  const request = await taken;
+  await Promise.all([caller.close(), failed]);
+  return request;
+}
+
+const givenUp = { code: "listener-failed", reason: "permanent-error" };
+
+test("a STOMP worker may answer a caller that has left, and gives up a request with NACK", async (t) => {
+  const client = await stomp(node);
+  t.after(client.close);
+  const requests = await client.subscribe("/queue/late-stomp", { ack: "client-individual" });
+  const [{ headers }] = await askAndLeave("late-stomp", requests.take(1));
+  await client.send(headers["reply-to"], "dropped", { "correlation-id": headers["correlation-id"] });
+
+  const failed = assert.rejects(me.queue("late-stomp").request("bad"), givenUp);
+  (await requests.take(1))[0].nack({ requeue: "false" });
+  await failed;
+});
+
+test("an MQTT 5 worker may answer a caller that has left", async (t) => {
+  const client = await mqtt(node, { version: 5 });
+  t.after(client.close);
+  await client.subscribe("queue:///late-mqtt");
+  const [{ packet }] = await askAndLeave("late-mqtt", client.inbox.take(1));
+  const { responseTopic, correlationData } = packet.properties;
+  await assert.doesNotReject(client.publish(responseTopic, "dropped", { qos: 1, properties: { correlationData } }));
+});
+
+test("an AMQP worker may answer a caller that has left, and gives up a request by rejecting it", async (t) => {
+  const [host, port] = node.amqp.split(":");
+  const connection = rhea.create_container().connect({ host, port: Number(port), reconnect: false });
+  t.after(() => {
+    connection.close();
+    return once(connection, "connection_close");
+  });
+  const requests = connection.open_receiver({ source: "queue:///late-amqp", autoaccept: false });
+  const [{ message }] = await askAndLeave("late-amqp", once(requests, "message"));
+  const sender = connection.open_sender(message.reply_to);
+  await once(sender, "sendable");
+  sender.send({ correlation_id: message.correlation_id, body: "dropped" });
+  await once(sender, "accepted");
+
+  requests.on("message", ({ delivery }) =>
+    delivery.reject({ condition: "shop:unknown", description: "no such fruit" }),
+  );
+  await assert.rejects(me.queue("late-amqp").request("bad"), { ...givenUp, message: /no such fruit/ });
+});
+
 test("a page asks and answers", async (t) => {
   const chromium = await browser();
   t.after(() => chromium.close());

@@ -49,7 +49,7 @@ public final class Differences extends Scenario {
     var temporary = connect("").createSession().createTemporaryQueue();
     var replyTo = new JmsTemporaryQueue(temporary.getQueueName());
     temporary.delete();
-    assertResult("ok", "InvalidDestinationException", outcome(() -> send(replyTo, "m")));
+    assertResult("ok", "ok", outcome(() -> send(replyTo, "m")));
   }
 
   @Test public void unsubscribingWhileAnotherConnectionConsumes() throws Throwable {

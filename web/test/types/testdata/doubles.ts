@@ -114,7 +114,7 @@ async function consume(handler: hyroute.Handler) {
 }
 export const queue: hyroute.Queue = { address: async () => text, send: nothing, consume };
 export const topic: hyroute.Topic = { address: async () => text, publish: nothing, subscribe: consume };
-export const browsable: hyroute.BrowsableQueue = { ...queue, browse: none };
+export const browsable: hyroute.BrowsableQueue = { ...queue, browse: none, request: () => Promise.reject(text) };
 
 // Streams and files.
 export const progress: hyroute.StreamProgress = { bytes: 1, size: undefined };
