@@ -377,3 +377,47 @@ func TestRequestToAPeerNodeIsAnsweredOrFails(t *testing.T) {
 		host.WantError(t, err, host.ListenerFailed, "no such fruit")
 	})
 }
+
+func TestReplyIsNotOvertakenByTheNextSend(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		me := serveInBubble(t, "").Connect(host.Options{})
+		serveQuotes(t, me, func(m *host.Delivered) error {
+			second := host.Properties{CorrelationID: m.CorrelationID}
+			return errors.Join(echoQuote(m), me.Queue(m.ReplyTo).Send(t.Context(), "second", second))
+		})
+		for range 20 {
+			wantQuote(t, me, "first")
+		}
+	})
+}
+
+func TestCancelledRequestsLeaveNothingInTheNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		me := serveInBubble(t, "limits: {memory: 16MiB}").Connect(host.Options{})
+		serveQuotes(t, me, func(*host.Delivered) error { return nil })
+		for range 40 {
+			ctx, cancel := context.WithTimeout(t.Context(), 24*time.Hour)
+			var results []<-chan error
+			for range 500 {
+				results = append(results, askLater(ctx, me))
+			}
+			time.Sleep(time.Second)
+			cancel()
+			for _, result := range results {
+				host.WantError(t, <-result, host.Cancelled, "")
+			}
+		}
+	})
+}
+
+func TestWorkerClosesCleanlyAfterItsNodeHasStopped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := serveInBubble(t, "")
+		worker := node.Connect(host.Options{})
+		serveQuotes(t, worker, echoQuote)
+		wantQuote(t, node.Connect(host.Options{}), "last")
+		time.Sleep(time.Millisecond)
+		node.Close()
+		host.Check(t, worker.Close())
+	})
+}

@@ -69,7 +69,7 @@ func (ts *tables) send(to address.Destination, m *Message, how sendKind) error {
 
 // dropAnswers counts messages to temporary addresses that have ended. Those are no error, or each caller that leaves
 // early would fail the job of its worker.
-func (ts *tables) dropAnswers(n int) { ts.drops.Add(drops.Deleted, "a temporary destination", n) }
+func (ts *tables) dropAnswers(n int) { ts.drops.Add(drops.NoSubscribers, "a temporary destination", n) }
 
 // rejects reports whether a Mandatory message must be refused because no subscription of this auto-created topic would
 // keep it. A message that a subscriber's selector filtered out is not refused.

@@ -20,7 +20,7 @@ const (
 	Purged        Reason = "purged"         // its queue was purged
 	Replaced      Reason = "replaced"       // a newer message displaced it from a ring or last-value queue
 	Offline       Reason = "offline"        // it had QoS 0, and the subscriber was disconnected
-	NoSubscribers Reason = "no-subscribers" // nobody subscribed to its topic
+	NoSubscribers Reason = "no-subscribers" // nobody subscribed to its topic, or its temporary address had ended
 	TooLarge      Reason = "too-large"      // the receiver does not accept its size
 	Refused       Reason = "refused"        // it was refused, and the protocol cannot tell the sender
 	NotAuthorized Reason = "not-authorized" // its subscriber lost the permission after it was collected

@@ -219,6 +219,7 @@ func (s *Server) Close() {
 		s.services.rooms.leave()
 		if q := s.owner.current.Load(); q != nil {
 			q.native.rooms.Flush()
+			q.native.service.AwaitReceipts()
 		}
 		s.services.events.stopping()
 		s.services.Auth.Drain()

@@ -56,11 +56,20 @@ func (cl *Client) Request(ctx context.Context, r *message.DestinationRequest, bo
 			failed = layer.Error{Code: layer.Closed, To: r.At, Maybe: failed.Maybe}
 		} else if failed.Code == layer.Expired && failed.Maybe {
 			failed.Code = layer.NoAnswer
+		} else if failed.Code == layer.Cancelled && failed.Maybe {
+			cl.withdraw(r.CorrelationID)
 		}
 		return Answer{}, &failed
 	}
 	head, content, err := readDelivery(response)
 	return Answer{&head, content}, err
+}
+
+// withdraw frees the node of a call, which it would keep until the deadline.
+func (cl *Client) withdraw(id string) {
+	m := cl.encode(request{DestinationRequest: &message.DestinationRequest{Do: "close"}, Calls: []string{id}}, nil)
+	m.Until = cl.consuming
+	cl.port.Send(m, func(error) {})
 }
 
 // awaitConnection keeps a call from waiting in the session, where its time to live would not run.

@@ -30,6 +30,7 @@ type Client struct {
 
 	outages atomic.Uint64 // counts the ends of the connection
 
+	heldReplies   heldReplies
 	calls         waitingCalls
 	topicServices topicServices
 
@@ -174,8 +175,10 @@ type request struct {
 	// Wait is how many ms a send may wait at the node. Reply marks the answer to a request.
 	Wait  int64 `json:"wait,omitempty"`
 	Reply bool  `json:"reply,omitempty"`
-	// Call marks a send whose response is a worker's answer. Calls names such sends in a probe, by correlation ID.
+	// Call marks a send whose response is a worker's answer. Calls names such sends by correlation ID, in a
+	// probe or a close. Again marks every try of a call but the first.
 	Call  bool     `json:"call,omitempty"`
+	Again bool     `json:"again,omitempty"`
 	Calls []string `json:"calls,omitempty"`
 	// Posted marks a reply that waits for no response. With To and Delivery, it also accepts that job.
 	Posted bool `json:"posted,omitempty"`

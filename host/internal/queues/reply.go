@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
@@ -43,7 +44,6 @@ func (rs *Replies) Send(answer *message.DestinationRequest, body []byte) error {
 	cl := rs.client
 	r := request{DestinationRequest: answer, Reply: strings.HasPrefix(answer.At, "temp-")}
 	if !r.Reply || len(body) > maxQuickReply || !cl.port.Node().Connected {
-		rs.release()
 		answer.ID = rand.Text()
 		_, err := cl.ask(cl.port.Context(), r, body)
 		return err
@@ -58,6 +58,9 @@ func (rs *Replies) Send(answer *message.DestinationRequest, body []byte) error {
 	if closed {
 		return &layer.Error{Code: layer.Closed, To: r.At}
 	}
+	if !rs.isRunning() {
+		cl.heldReplies.release()
+	}
 	r.Posted = true
 	r.Wait = layer.DefaultTimeout.Milliseconds()
 	rs.mu.Lock()
@@ -65,6 +68,7 @@ func (rs *Replies) Send(answer *message.DestinationRequest, body []byte) error {
 	rs.postHeld()
 	rs.held = &quickReply{r, bytes.Clone(body)}
 	if rs.running {
+		cl.heldReplies.add(rs)
 		go rs.release()
 	} else {
 		rs.postHeld()
@@ -82,16 +86,50 @@ func (rs *Replies) Note(err error) {
 	}
 }
 
-// isFinal reports whether the same reply would fail again.
+// isFinal reports whether the same reply would fail again. A storage quota is the caller's if its queue is temporary.
 func isFinal(e *layer.Error) bool {
 	return e.Code == layer.TooBig || e.Code == layer.UnsupportedPayload || e.Code == layer.BadOption ||
-		e.Reason == "bad-request" || e.Reason == "storage-limit"
+		e.Reason == "bad-request" || e.Reason == "storage-limit" && strings.HasPrefix(e.To, "temp-")
+}
+
+func (rs *Replies) isRunning() bool {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	return rs.running
 }
 
 func (rs *Replies) release() {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	rs.postHeld()
+	rs.client.heldReplies.remove(rs)
+}
+
+// heldReplies has the Replies that may hold a reply, which a later send must not overtake.
+type heldReplies struct {
+	mu  sync.Mutex // taken after Replies.mu
+	all []*Replies
+}
+
+func (h *heldReplies) add(rs *Replies) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.all = append(h.all, rs)
+}
+
+func (h *heldReplies) remove(rs *Replies) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.all = slices.DeleteFunc(h.all, func(other *Replies) bool { return other == rs })
+}
+
+func (h *heldReplies) release() {
+	h.mu.Lock()
+	all := slices.Clone(h.all)
+	h.mu.Unlock()
+	for _, rs := range all {
+		rs.release()
+	}
 }
 
 // postHeld needs mu.
@@ -113,7 +151,7 @@ func (rs *Replies) end(outcome *message.DestinationRequest, byReceipt bool) *qui
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	rs.running = false
-	if rs.failure != nil && !rs.answered {
+	if rs.failure != nil && !rs.answered && !outcome.Final {
 		outcome.Reason = reasonOf(rs.failure)
 		outcome.Final = outcome.Do == "return"
 	}

@@ -165,7 +165,7 @@ export class DestinationHandles {
         sent = Promise.reject(error);
       }
       if (!sent) return;
-      replies.follow(sent);
+      replies.follow(replyTo, sent);
       await sent;
     };
     return Object.defineProperty(message, "reply", { value: reply }) as QueueMessage;

@@ -235,3 +235,27 @@ test("a request outlasts a reconnection, after which its caller asks whether the
   released.add();
   assert.equal((await answer).value, "kept");
 });
+
+test("a reply is not overtaken by its handler's next send", async (t) => {
+  const me = await node.join(t);
+  await me.queue("ordered").consume(async ({ reply, replyTo, correlationId }) => {
+    await reply("first");
+    await me.queue(replyTo).send("second", { correlationId });
+  });
+  assert.equal((await me.queue("ordered").request("")).value, "first");
+});
+
+test("a handler's own PermanentError counts before the failure of its reply", async (t) => {
+  t.mock.method(console, "error", () => {});
+  const me = await node.join(t, { warning() {} });
+  await me
+    .queue("narrow")
+    .consume((message) => message.reply(tooBig).catch(() => Promise.reject(new PermanentError("narrow your query"))));
+  await assert.rejects(me.queue("narrow").request(""), { message: /narrow your query/ });
+});
+
+test("a request whose deadline comes before its receipt fails with no-answer", async (t) => {
+  const me = await node.join(t);
+  await me.queue("idle").send("opens the session");
+  await assert.rejects(me.queue("idle").request("", { deadline: 200 }), { code: "no-answer" });
+});

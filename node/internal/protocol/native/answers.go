@@ -191,16 +191,13 @@ func (a *answers) resume() {
 func (a *answers) Ended(error) {
 	a.service.schedule(a.client.runtime, func() {
 		a.client.answers = nil
-		a.failCalls(func(*call) bool { return true })
+		a.failCalls(anyCall)
 	})
 }
 
-// failCalls tells the chosen calls that their answers are lost. chosen runs with mu held.
+// failCalls tells the chosen calls that their answers are lost.
 func (a *answers) failCalls(chosen func(*call) bool) {
-	a.mu.Lock()
-	calls := slices.DeleteFunc(slices.Collect(maps.Values(a.calls)), func(c *call) bool { return !chosen(c) })
-	a.mu.Unlock()
-	for _, c := range calls {
+	for _, c := range a.choose(chosen) {
 		if a.client.away.Load() {
 			c.forget() // the client probes when it is back
 		} else {
@@ -208,3 +205,22 @@ func (a *answers) failCalls(chosen func(*call) bool) {
 		}
 	}
 }
+
+// assumeReceipts ends the calls of a client that leaves. The receipts for its answers may still be under way, and those
+// would otherwise be counted as dropped. a may be nil.
+func (a *answers) assumeReceipts() {
+	if a != nil {
+		for _, c := range a.choose(anyCall) {
+			c.forget()
+		}
+	}
+}
+
+// choose runs chosen with mu held.
+func (a *answers) choose(chosen func(*call) bool) []*call {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.DeleteFunc(slices.Collect(maps.Values(a.calls)), func(c *call) bool { return !chosen(c) })
+}
+
+func anyCall(*call) bool { return true }

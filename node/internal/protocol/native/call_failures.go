@@ -87,13 +87,13 @@ func (s *sessionSender) noteUnanswered(number uint64, why string) {
 	}
 }
 
-// refusePosted tells the worker, which does not wait, that its reply is refused. It tells the caller too, unless the
-// reply was not served, which leaves the job to another attempt.
+// refusePosted tells the worker, which does not wait, that its reply is refused. The message that tells the caller
+// takes the reply's place, so it needs the reply to have passed the permissions and the rate limits.
 func (r *request) refusePosted(cause error) {
 	_, refusal := errorAnswer(cause)
 	refusal.At = r.At
 	r.responder.Notify(refusal)
-	if r.login != nil {
+	if r.allowed {
 		r.service.tellCaller(r.At, correlation.JSON.Data(r.CorrelationID), callFailure{replyFailed, cause.Error()})
 	}
 }

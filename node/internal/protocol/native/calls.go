@@ -19,7 +19,10 @@ const (
 	callSlack = 5 * time.Second
 )
 
-var errAnswerLost = errors.New("the node has lost the answer, in a restart or a long outage")
+var (
+	errAnswerLost = errors.New("the node has lost the answer, in a restart or a long outage")
+	errOtherRun   = errors.New("another run of this client is connected")
+)
 
 // A call is a send whose response is a worker's answer. Its methods do nothing if it is nil.
 type call struct {
@@ -42,8 +45,10 @@ func (r *request) beginCall() (err error) {
 		return fmt.Errorf("a call needs wait, and a correlationId of up to %d bytes", maxRequestID)
 	}
 	s := r.service
-	if c := s.client(r.runtime); c != nil && c.runID != r.Life {
-		c.recheck.request() // the call may be an earlier run's, which a store has restored
+	// A call that a store has restored may arrive after the requests of the new run, and must not end that. Only a run
+	// that lives repeats its call.
+	if c := s.client(r.runtime); c != nil && c.runID != r.Life && !c.replaced && !r.Again {
+		return errOtherRun
 	}
 	c := s.currentClient(r.runtime, r.Life, r.login)
 	if c.answers == nil {
@@ -117,20 +122,26 @@ func (c *call) forget() {
 	}
 }
 
-// answerProbe tells a client which of the calls that it names the node still has. A call stays until its client has the
-// response, so the others are lost.
-func (r *request) answerProbe() {
+// serveCalls answers a probe with those of its calls that the node still has. A call stays until its client has the
+// response, so the others are lost. A close ends the calls, whose callers no longer wait.
+func (r *request) serveCalls() {
 	var answer struct {
 		Calls []string `json:"calls,omitempty"`
 	}
 	if c := r.service.client(r.runtime); c != nil && c.answers != nil {
-		c.answers.mu.Lock()
 		for _, id := range r.Calls {
-			if c.answers.calls[correlation.JSON.Data(id)] != nil {
+			if found := c.answers.find(correlation.JSON.Data(id)); r.Do == "close" {
+				found.forget()
+			} else if found != nil {
 				answer.Calls = append(answer.Calls, id)
 			}
 		}
-		c.answers.mu.Unlock()
 	}
 	r.replyWhenStored(200, answer)
+}
+
+func (a *answers) find(id string) *call {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.calls[id]
 }

@@ -34,6 +34,8 @@ func classify(err error) (code uint64, kind, reason string) {
 	switch {
 	case isFailure:
 		return 424, "FAILED", failure.reason
+	case errors.Is(err, errOtherRun):
+		return 423, "RESOURCE", "other-run"
 	case errors.Is(err, errAnswerLost):
 		return 410, "RESOURCE", "answer-lost"
 	case errors.Is(err, auth.ErrDenied):

@@ -1,6 +1,10 @@
 package native
 
-import "github.com/hyroute/hyroute/node/broker"
+import (
+	"time"
+
+	"github.com/hyroute/hyroute/node/broker"
+)
 
 // A receiptMode says whether the session's acknowledgement of a delivery accepts it. That saves a request, but is safe
 // only if nobody else could get the message: in a subscription that ends with its consumer.
@@ -17,6 +21,20 @@ const (
 	maxLazyMessages = 16
 	maxLazyBytes    = 8 << 10
 )
+
+// lazyReceiptTime is how long a session may keep a lazy receipt back, with some time to write it.
+const lazyReceiptTime = 300 * time.Millisecond
+
+// AwaitReceipts lets the receipts for the latest acknowledgements leave before the node stops. Their workers would
+// otherwise warn that those jobs may come again.
+func (s *Service) AwaitReceipts() {
+	s.mu.Lock()
+	hasClients := len(s.clients) > 0
+	s.mu.Unlock()
+	if last := s.lastRelease.Load(); hasClients && last != nil {
+		time.Sleep(lazyReceiptTime - time.Since(*last))
+	}
+}
 
 // receiptModeFor chooses lazy receipts unless their messages would take a noticeable part of a topic's limits.
 func receiptModeFor(s broker.Settings) receiptMode {

@@ -53,16 +53,17 @@ type Service struct {
 	notStored journal.Warning
 	listings  paging.Cache
 
-	tasks    serial.Queues // one for each client, and one more for each peer node that it uses
-	waiting  waitingLines
-	sends    deduplicator
-	lostJobs lostJobs
-	ids      *requestIDs // nil on a node without a journal
-	start    sync.Once   // sets ids
-	order    sendOrder
-	epoch    atomic.Uint64 // see runEpoch
-	mu       sync.Mutex
-	clients  map[address.Address]*client // by runtime
+	tasks       serial.Queues // one for each client, and one more for each peer node that it uses
+	waiting     waitingLines
+	sends       deduplicator
+	lostJobs    lostJobs
+	ids         *requestIDs // nil on a node without a journal
+	start       sync.Once   // sets ids
+	order       sendOrder
+	epoch       atomic.Uint64             // see runEpoch
+	lastRelease atomic.Pointer[time.Time] // see AwaitReceipts
+	mu          sync.Mutex
+	clients     map[address.Address]*client // by runtime
 }
 
 // Start begins the work that no request asks for. done is closed when the service's runtime has ended.
@@ -155,8 +156,10 @@ type request struct {
 	// Wait is how many ms a send may wait for a rate limit or for room. Reply marks the answer to a request.
 	Wait  int64 `json:"wait"`
 	Reply bool  `json:"reply"`
-	// Call marks a send whose response is a worker's answer. Calls names such sends in a probe, by correlation ID.
+	// Call marks a send whose response is a worker's answer. Calls names such sends by correlation ID, in a
+	// probe or a close. Again marks every try of a call but the first.
 	Call  bool     `json:"call"`
+	Again bool     `json:"again"`
 	Calls []string `json:"calls"`
 	// Posted marks a reply whose sender waits for no response. With To and Delivery, it also accepts that job.
 	Posted bool `json:"posted"`
@@ -171,6 +174,7 @@ type request struct {
 	responder Responder
 	call      *call // nil unless Call is set
 
+	allowed    bool   // the rate limits have counted it
 	traceState string // see broker.Message; only of BeginSendAs
 	batchSize  int    // of the request that this send is a part of
 
@@ -315,8 +319,9 @@ func (r *request) serve() {
 	case "temporary":
 		r.answer(r.temporary())
 	case "accept", "return", "close", "leave":
+		r.service.lastRelease.Store(new(time.Now()))
 		if r.Calls != nil {
-			r.answerProbe()
+			r.serveCalls()
 		} else {
 			r.finish(r.release(), nil)
 		}
@@ -421,6 +426,7 @@ func (r *request) release() (answer message.DestinationAnswer) {
 			if r.Running != nil {
 				interrupted = setOf(r.Running)
 			}
+			c.answers.assumeReceipts()
 			for _, closed := range c.consumers {
 				closed.interrupted = interrupted
 				closed.sender().assumeReceipts()

@@ -50,6 +50,7 @@ func (r *request) admit(to destinations.Resolution, done sendResult) {
 }
 
 func (r *request) putOrHold(to destinations.Resolution, done sendResult) {
+	r.allowed = true
 	waiting := &r.service.waiting
 	var full error
 	if !r.mayWait() || waiting.empty() || !waiting.busy(r.runtime, to.Destination.String()) {

@@ -27,7 +27,7 @@ type transaction struct {
 type sending struct {
 	frame   *Frame
 	message *broker.Message
-	done    bool // already forwarded to a peer node or dropped, so a retry must skip the message
+	done    bool // already forwarded to a peer node, so a retry must skip the message
 }
 
 // transaction returns the transaction that the frame names, or nil if it names none. It charges size bytes to that

@@ -142,7 +142,7 @@ export class DestinationService implements Layer, Work {
       replies.post({ ...head, posted: true, wait: defaultDeadline }, bytes);
       return true;
     }
-    replies?.release();
+    this.#requests.releaseReplies();
     const forget = (): void => {
       this.#sending.delete(message);
       this.#calls.delete(message);
@@ -326,17 +326,21 @@ export class DestinationService implements Layer, Work {
 
   async #post(at: string, head: Head, body: Uint8Array, message: Outgoing): Promise<Delivered | undefined> {
     const { due, signal, call } = message;
-    const place = this.#sends.add();
+    const place = this.#sends.add(!!call);
     if (call) {
       Object.assign(head, { call: true, correlationId: call, life: runOf(this.#port) });
       this.#requests.holdsResources = true;
     }
     const encode = (maybe: boolean): Uint8Array => {
+      if (call && message.posted) head.again = true;
       message.posted = true;
       const wait = this.#timeLeft(message);
       if (call) head.ttl = Math.min(message.ttl || Infinity, wait);
       // The ID lets the node recognise a retry.
-      return concat([line({ ...head, id: place.id, afterId: place.previous?.id, try: maybe ? 2 : 1, wait }), body]);
+      return concat([
+        line({ ...head, id: place.id, afterId: this.#sends.after(place), try: maybe ? 2 : 1, wait }),
+        body,
+      ]);
     };
     const pause = (): Promise<void> => this.#sends.turn(place);
     const lazy = !!call && body.length <= maxQuickReply;
@@ -344,6 +348,12 @@ export class DestinationService implements Layer, Work {
       if (this.#sends.paused) await pause();
       const response = await this.#requests.repeat<Uint8Array>(at, { due, place, call, lazy, signal, encode, pause });
       return call ? toDelivered(readJob(response)) : undefined;
+    } catch (error) {
+      const { code, maybe } = error as HyrouteError;
+      // The node would keep the call until its deadline.
+      if (call && signal?.aborted) this.#requests.notifyOnce({ do: "close", calls: [call] }).catch(() => undefined);
+      // The receipt for a call may come after a short deadline.
+      throw call && code === "expired" && maybe ? rejection("no-answer", at, true) : error;
     } finally {
       this.#sends.remove(place);
     }

@@ -9,7 +9,12 @@ export const maxQuickReply = 1024;
 const returnTicks = 16;
 const maxReason = 256;
 // The codes and reasons with which the same reply would fail again.
-const finalFailures = ["too-big", "unsupported-payload", "bad-option", "bad-request", "storage-limit"];
+const finalFailures = ["too-big", "unsupported-payload", "bad-option", "bad-request"];
+
+interface HeldReply {
+  readonly head: Head;
+  readonly body: Uint8Array;
+}
 
 /** How a job has ended. */
 export type Outcome = { do: "accept" | "return"; reason?: string | undefined; final?: true | undefined };
@@ -23,7 +28,7 @@ export function reasonOf(cause: unknown): string | undefined {
 export class Replies {
   readonly #requests: Requests;
   // Waits for the handler's return, for a few microtasks.
-  #held: { head: Head; body: Uint8Array } | undefined;
+  #held: HeldReply | undefined;
   #running = true;
   #answered = false;
   #failure: unknown;
@@ -43,21 +48,25 @@ export class Replies {
    * which may wait or use another lane, where the acknowledgement would overtake it.
    */
   post(head: Head, body: Uint8Array): void {
-    this.release();
+    if (this.#running) this.release();
+    else this.#requests.releaseReplies();
     this.#answered = true;
     this.#held = { head, body };
+    this.#requests.heldReplies.add(this);
     if (this.#running) void this.#releaseSoon();
     else this.release();
   }
 
   /** Takes note of a reply that waits for the node, or that has failed. */
-  follow(result: Promise<unknown>): void {
+  follow(replyTo: string, result: Promise<unknown>): void {
+    // The storage quota of a temporary queue is the caller's.
+    const final = replyTo.startsWith("temp-") ? [...finalFailures, "storage-limit"] : finalFailures;
     const noted = result.then(
       () => {
         this.#answered = true;
       },
       (error: HyrouteError | undefined) => {
-        if (finalFailures.some((name) => name === error?.code || name === error?.reason)) this.#failure = error;
+        if (final.some((name) => name === error?.code || name === error?.reason)) this.#failure = error;
       },
     );
     this.#pending = Promise.all([this.#pending, noted]);
@@ -65,8 +74,7 @@ export class Replies {
 
   /** Sends the reply that is held, if any. */
   release(): void {
-    const held = this.#held;
-    this.#held = undefined;
+    const held = this.#take();
     if (held) void this.#requests.notify(concat([line(held.head), held.body]), this.#running);
   }
 
@@ -74,15 +82,21 @@ export class Replies {
   end(outcome: Outcome): Outcome {
     this.#running = false;
     if (outcome.do === "return") this.release();
-    if (!this.#failure || this.#answered) return outcome;
+    if (!this.#failure || this.#answered || outcome.final) return outcome;
     return { do: outcome.do, reason: reasonOf(this.#failure), final: outcome.do === "return" || undefined };
   }
 
   /** Returns the reply that is held as one that also accepts a job, or undefined if there is none. */
   takeWithAccept(to: string, delivery: number): Uint8Array | undefined {
+    const held = this.#take();
+    return held && concat([line({ ...held.head, to, delivery }), held.body]);
+  }
+
+  #take(): HeldReply | undefined {
     const held = this.#held;
     this.#held = undefined;
-    return held && concat([line({ ...held.head, to, delivery }), held.body]);
+    this.#requests.heldReplies.delete(this);
+    return held;
   }
 
   async #releaseSoon(): Promise<void> {

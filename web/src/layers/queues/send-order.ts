@@ -4,6 +4,8 @@ export interface Place {
   /** The node refuses the send unless it has seen this one. */
   previous: Place | undefined;
   next?: Place | undefined;
+  /** It belongs to a call, which may wait long after the node has seen it, so no send names it. */
+  readonly isCall: boolean;
   resume?: (() => void) | undefined;
 }
 
@@ -26,19 +28,28 @@ export class SendOrder {
     return this.#paused;
   }
 
-  add(): Place {
-    const place: Place = { id: `${this.#prefix}-${++this.#count}`, previous: this.#last };
+  add(isCall: boolean): Place {
+    const place: Place = { id: `${this.#prefix}-${++this.#count}`, previous: this.#last, isCall };
+    this.#places.add(place);
+    if (isCall) return place;
     if (this.#last) this.#last.next = place;
     this.#last = place;
-    this.#places.add(place);
     return place;
   }
 
+  /** Returns the ID of the unanswered send that a place must follow. */
+  after(place: Place): string | undefined {
+    while (place.previous && !this.#places.has(place.previous)) place.previous = place.previous.previous;
+    return place.previous?.id;
+  }
+
   remove(place: Place): void {
+    this.#places.delete(place);
+    if (place.isCall) return;
     if (place.previous) place.previous.next = place.next;
     if (place.next) place.next.previous = place.previous;
     else this.#last = place.previous;
-    this.#places.delete(place);
+    place.next = undefined; // a call may keep this place, and must not keep the later ones
   }
 
   /** Resolves after a pause that all waiting sends share, in their original order. */
