@@ -135,7 +135,7 @@ func startScripts(t *testing.T) *scripts {
 		var run scriptRun
 		must(0, json.Unmarshal(event, &run))
 		go s.handle(run)
-	}, os.Stderr))
+	}, struct{ io.Writer }{os.Stderr})) // Node.js would make the file itself non-blocking
 	t.Cleanup(s.process.Kill)
 	return s
 }
