@@ -13,8 +13,8 @@ import (
 var errNoRequest = errors.New("the message has no ReplyTo, or no consumer has received it")
 
 // Request sends a value, and returns the answer that a consumer gives with Delivered.Reply. It waits until the deadline
-// of ctx, or else for 30 s, and then fails with NoAnswer. A request that no consumer has begun by then expires. It fails
-// with ListenerFailed as soon as the request is given up, or its answer cannot be sent.
+// of ctx, or else for 30 s, and then fails with NoAnswer. A request that no consumer has begun by then expires. It
+// fails with ListenerFailed as soon as the request is given up, or its answer cannot be sent.
 // Properties.ReplyTo and CorrelationID must be empty.
 func (q Queue) Request(ctx context.Context, value any, given ...Properties) (*Delivered, error) {
 	if q.err != nil {

@@ -145,7 +145,9 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
   }
 
   /** A queue on the node, by name or URI (`queue:///orders`). An invalid name rejects with `bad-address` on use. */
-  queue<Name extends NameIn<App, "queues">>(name: Name): BrowsableQueue<ValueIn<App, "queues", Name>, ReplyIn<App, Name>>;
+  queue<Name extends NameIn<App, "queues">>(
+    name: Name,
+  ): BrowsableQueue<ValueIn<App, "queues", Name>, ReplyIn<App, Name>>;
   queue(name: string, none?: unknown): BrowsableQueue<Untyped, Untyped> {
     checkNoOptions("queue", none);
     return this.#destinations.get("queue", name) as BrowsableQueue<Untyped, Untyped>;

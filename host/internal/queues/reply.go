@@ -142,8 +142,8 @@ func (rs *Replies) postHeld() {
 	}
 }
 
-// end follows the handler's return, and completes the job's outcome. It returns the reply that is to carry an accept, if
-// there is one; that reply counts in Client.acks. rs may be nil.
+// end follows the handler's return, and completes the job's outcome. It returns the reply that is to carry an accept,
+// if there is one; that reply counts in Client.acks. rs may be nil.
 func (rs *Replies) end(outcome *message.DestinationRequest, byReceipt bool) *quickReply {
 	if rs == nil {
 		return nil

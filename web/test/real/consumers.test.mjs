@@ -38,7 +38,7 @@ test("a consumer that returns after its lease skips the jobs that others got mea
   assert.deepEqual(await handled, [0, "fresh"]);
 });
 
-test("close returns unhandled jobs, keeps handled ones acknowledged, and fails no sender to its temporary queue", async (t) => {
+test("close returns unhandled jobs, keeps handled ones acknowledged, and fails no late answer", async (t) => {
   const [worker, other] = [await node.join(t), await node.join(t)];
   const temporary = await (await worker.temporaryQueue()).address();
   const [started, rest] = [collect(2), collect(3)];

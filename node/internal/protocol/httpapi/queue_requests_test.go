@@ -30,7 +30,8 @@ func TestAskingAQueue(t *testing.T) {
 		r = caller.call("POST queue-requests/prices", "page").is(200, "<script>")
 		equal(t, r.header.Get("Content-Type"), "text/plain; charset=utf-8")
 
-		caller.call("POST queue-requests/prices", "unknown").is(502, "listener-failed", "permanent-error", "no such fruit")
+		caller.call("POST queue-requests/prices", "unknown").
+			is(502, "listener-failed", "permanent-error", "no such fruit")
 		caller.call("POST queue-requests/idle", "").is(504, "no-answer").after(30 * time.Second)
 		caller.call("POST queue-requests/idle?timeout=1000", "").is(504).after(time.Second)
 		caller.call("POST queue-requests/prices?replyTo=mine", "").is(400, "replyTo")

@@ -10,8 +10,8 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// A call's final failure reaches its caller as an answer does, also from a peer node: as a message to its reply address.
-// failureHeader has the reason, and the body has the details.
+// A call's final failure reaches its caller as an answer does, also from a peer node: as a message to its reply
+// address. failureHeader has the reason, and the body has the details.
 const failureHeader = "hyroute-request-failed"
 
 // The reasons for which a call fails.

@@ -18,7 +18,8 @@ func TestOnlyARepeatedCallEndsTheConnectedRun(t *testing.T) {
 	post(`{"do":"temporary","at":"anycast","life":"new"}`)
 	temporary, _ := address.Queue((<-answers).At)
 	for _, again := range []bool{false, true} {
-		post(fmt.Sprintf(`{"do":"send","at":"q","call":true,"correlationId":"1","wait":1,"life":"old","again":%v}`, again))
+		const call = `{"do":"send","at":"q","call":true,"correlationId":"1","wait":1,"life":"old","again":%v}`
+		post(fmt.Sprintf(call, again))
 		if !again {
 			if reason := (<-answers).Reason; reason != "other-run" {
 				t.Errorf("the first try got %q", reason)

@@ -80,7 +80,8 @@ func send(t *testing.T, s *Service, queue string, bodies ...string) {
 	t.Helper()
 	for _, body := range bodies {
 		done := make(chan uint64, 1)
-		s.Handle(other+"/destinations", []byte(`{"do":"send","at":"queue:///`+queue+"\"}\n"+body), replyFunc(func(code uint64, _ message.DestinationAnswer) { done <- code }))
+		s.Handle(other+"/destinations", []byte(`{"do":"send","at":"queue:///`+queue+"\"}\n"+body),
+			replyFunc(func(code uint64, _ message.DestinationAnswer) { done <- code }))
 		if code := <-done; code != 200 {
 			t.Fatalf("%d", code)
 		}
@@ -311,7 +312,8 @@ func TestTemporaryQueueIsItsOwners(t *testing.T) {
 	b := &broker.Memory{}
 	s := newService(t, b)
 	answers := make(chan message.DestinationAnswer, 1)
-	s.Handle(from, []byte(`{"do":"temporary","at":"anycast"}`), replyFunc(func(_ uint64, a message.DestinationAnswer) { answers <- a }))
+	s.Handle(from, []byte(`{"do":"temporary","at":"anycast"}`),
+		replyFunc(func(_ uint64, a message.DestinationAnswer) { answers <- a }))
 	at := (<-answers).At
 	take := func(s *Service, runtime string) uint64 {
 		return ask(t, s, runtime+"/destinations", message.DestinationRequest{Do: "consume", At: at, To: runtime + "/destinations/1"})
@@ -332,7 +334,8 @@ func TestTemporaryQueueIsItsOwners(t *testing.T) {
 func TestOnlyItsOwnerDeletesATemporaryQueue(t *testing.T) {
 	s := newService(t, &broker.Memory{})
 	answers := make(chan message.DestinationAnswer, 1)
-	s.Handle(from, []byte(`{"do":"temporary","at":"anycast"}`), replyFunc(func(_ uint64, a message.DestinationAnswer) { answers <- a }))
+	s.Handle(from, []byte(`{"do":"temporary","at":"anycast"}`),
+		replyFunc(func(_ uint64, a message.DestinationAnswer) { answers <- a }))
 	at := (<-answers).At
 	ask(t, s, other+"/destinations", message.DestinationRequest{Do: "temporary", At: "anycast"})
 	for _, runtime := range []string{other, me} {
@@ -353,7 +356,8 @@ func TestAnotherNodeHoldsUpNothingHere(t *testing.T) {
 	}
 	s := &Service{Broker: b, Resolver: r, Runtime: sink{}, Auth: auth.New(nil, auth.Options{})}
 	away := make(chan uint64, 1)
-	s.Handle(from, []byte(`{"do":"send","at":"queue://b.example/away"}`), replyFunc(func(code uint64, _ message.DestinationAnswer) { away <- code }))
+	s.Handle(from, []byte(`{"do":"send","at":"queue://b.example/away"}`),
+		replyFunc(func(code uint64, _ message.DestinationAnswer) { away <- code }))
 	if code := ask(t, s, from, message.DestinationRequest{Do: "send", At: "queue:///here"}); code != 200 {
 		t.Errorf("%d", code)
 	}

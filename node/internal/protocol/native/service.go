@@ -96,7 +96,7 @@ func (s *Service) Handle(from string, value []byte, responder Responder) {
 		return
 	}
 	r := &request{service: s, runtime: runtime, size: len(value), responder: responder}
-	err = r.accept(value)
+	err = r.take(value)
 	if err != nil {
 		r.refuse(err)
 	}
@@ -105,8 +105,8 @@ func (s *Service) Handle(from string, value []byte, responder Responder) {
 	}
 }
 
-// accept parses a request, and adds it to its client's task queue.
-func (r *request) accept(value []byte) error {
+// take parses a request, and adds it to its client's task queue.
+func (r *request) take(value []byte) error {
 	s := r.service
 	head, body, _ := bytes.Cut(value, []byte("\n"))
 	if err := r.decode(head); err != nil {

@@ -67,7 +67,8 @@ func TestJobsOutlastRestartsWithWorkersOfBothLanguages(t *testing.T) {
 			defer func() { <-places }()
 			t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 				counts := map[string]int{}
-				w := &jobWorld{site: &realSite{t: t, scripts: scripts}, realTime: true, ackTime: timeouts.Scale(3 * time.Second)}
+				w := &jobWorld{site: &realSite{t: t, scripts: scripts}, realTime: true}
+				w.ackTime = timeouts.Scale(3 * time.Second)
 				for _, fault := range w.play(t.Context(), rand.New(rand.NewPCG(seed, 1)), counts) {
 					t.Error(fault)
 				}
