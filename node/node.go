@@ -153,6 +153,9 @@ func (n *Node) Stats() Stats {
 	}
 }
 
+// Names returns the addresses that a runtime has registered, in order.
+func (n *Node) Names(runtime address.Address) []string { return n.registry.Names(runtime) }
+
 // ReviewNames removes the registry entries and closes the direct connections that the current rules no longer allow.
 // Call it after changing the rules of Config.Auth.
 func (n *Node) ReviewNames() {

@@ -1,15 +1,18 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 )
 
 type connectionRow struct {
 	User, Address, Protocol, Node, Client string
+	Names                                 []string
 	AgeMs, WaitingBytes                   int64
 	RoundTripMs                           *float64
 }
@@ -20,7 +23,8 @@ func (r connectionRow) cells() []string {
 		roundTrip = inMillis(*r.RoundTripMs)
 	}
 	waiting := strconv.FormatInt(r.WaitingBytes, 10)
-	return []string{r.User, r.Address, r.Protocol, r.Node, inSeconds(r.AgeMs), waiting, roundTrip, r.Client}
+	client := cmp.Or(r.Client, strings.Join(r.Names, ","))
+	return []string{r.User, r.Address, r.Protocol, r.Node, inSeconds(r.AgeMs), waiting, roundTrip, client}
 }
 
 func connectionsCommand() *cobra.Command {
@@ -37,7 +41,7 @@ func connectionsCommand() *cobra.Command {
 		Long: "List the clients of all protocols and nodes. The node needs --api or --console.\n\n" +
 			"You see the users for whose topic $users.ID you have the manage permission.\n" +
 			"WAITING counts the bytes that the node holds for a client.\n" +
-			"CLIENT is the ID that an MQTT, STOMP or AMQP client has given itself.",
+			"CLIENT has the names or the ID that a client has given itself.",
 		Example: "  hyroute connections\n  hyroute connections --user ann --json",
 		Args:    argumentCount(0, 0, "no arguments; give a user with --user"),
 		RunE: func(c *cobra.Command, _ []string) error {

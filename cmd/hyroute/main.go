@@ -63,7 +63,8 @@ func run(ctx context.Context, args []string, in io.Reader, out, problems io.Writ
 	root.AddCommand(serveCommand(), listenCommand(), sendCommand(), explainCommand(), replayCommand(), addressCommand(),
 		queuesCommand(), subscriptionsCommand(), deadLettersCommand(), roomsCommand(), exportCommand(), importCommand(),
 		tailCommand(), publishCommand(), connectionsCommand(), queueCommand(), usageCommand(), checkTURNCommand(),
-		objectsCommand(), tokenCommand(), escapeCommand(), passcodeCommand(), versionCommand())
+		objectsCommand(), tokenCommand(), escapeCommand(), passcodeCommand(), versionCommand(), peekAnyCommand(),
+		tokenSettingsCommand())
 	root.SetArgs(args)
 	root.SetIn(in)
 	root.SetOut(out)

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -38,6 +39,7 @@ func (q queueRow) name() string {
 
 type holderRow struct {
 	Connection, User, Client, Address, Protocol string
+	Names                                       []string
 	Internal, Offline                           bool
 	Held                                        int
 	HeldBytes, OldestMs                         int64
@@ -55,7 +57,7 @@ func (h holderRow) cells() []string {
 	case h.Internal:
 		address = "(the node)"
 	}
-	client := cmp.Or(h.Client, h.Connection)
+	client := cmp.Or(h.Client, strings.Join(h.Names, ","), h.Connection)
 	return []string{strconv.Itoa(h.Held), byteSize(h.HeldBytes), oldest, h.User, address, h.Protocol, client}
 }
 
@@ -113,5 +115,5 @@ func printQueue(out io.Writer, q queueRow) {
 		fmt.Fprintln(out, "It has no consumer.")
 		return
 	}
-	_ = printTable(out, []string{"HELD", "SIZE", "OLDEST", "USER", "ADDRESS", "PROTOCOL", "CLIENT"}, q.Holders)
+	_ = printTable(out, []string{"HELD", "SIZE", "HELD FOR", "USER", "ADDRESS", "PROTOCOL", "CLIENT"}, q.Holders)
 }

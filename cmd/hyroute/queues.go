@@ -26,7 +26,7 @@ func queuesCommand() *cobra.Command {
 			"WAITING counts messages not yet delivered, HELD those delivered but not yet acknowledged.\n" +
 			"A subscription that you may manage is followed by its user and client.\n" +
 			"To see why one is growing, use 'hyroute queue'.\n" +
-			"To peek at, purge or requeue messages, use 'hyroute dead-letters'.\n" +
+			"To see messages, use 'hyroute peek'; to purge or requeue them, 'hyroute dead-letters'.\n" +
 			"To purge or delete a durable subscription, use 'hyroute subscriptions'.",
 		Example: "  hyroute queues\n" +
 			"  hyroute queues --node wss://example.org/ws --key my.key 'orders.#'",

@@ -33,6 +33,17 @@ func deadLettersCommand() *cobra.Command {
 	return c
 }
 
+// peekAnyCommand returns the top-level peek, which has no default queue.
+func peekAnyCommand() *cobra.Command {
+	c := peekCommand()
+	c.Use = "peek QUEUE"
+	c.Short = "Show a queue's waiting messages without removing them"
+	c.Long = c.Short + ". You need the browse permission."
+	c.Example = "  hyroute peek orders\n  hyroute peek orders --limit 1 --json"
+	c.Args = argumentCount(1, 1, "the name of a queue; 'hyroute queues' lists them")
+	return c
+}
+
 func peekCommand() *cobra.Command {
 	asJSON := false
 	request := &message.DestinationRequest{Do: "peek", Limit: 10}

@@ -92,7 +92,8 @@ func TestDeadLetterCommands(t *testing.T) {
 	n.expect("admin", "dead-letters requeue --limit 1", 0, "Requeued 1 message")
 	n.expect("admin", "dead-letters requeue --limit 1 --to later", 0, "Requeued 1 message")
 	n.expect("janitor", "dead-letters purge", 0, "Purged 2 messages")
-	n.expect("viewer", "dead-letters peek jobs", 0, `\nuser: root`)
+	n.expect("viewer", "peek jobs", 0, `\nuser: root`)
+	n.expect("viewer", "peek", exitUsage, "the name of a queue")
 	n.expect("viewer", "dead-letters peek later", 0, "1 of 1 message")
 }
 

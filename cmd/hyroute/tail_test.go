@@ -66,7 +66,7 @@ func TestTailPrintsWhatIsPublished(t *testing.T) {
 		expectExit(t, 0, "", "", "publish", queue, "job", "--node", node)
 	}
 	expectExit(t, exitUsage, "hyroute send", "", "publish", "hyperty://localhost/a", "x", "--node", node)
-	expectExit(t, 0, "3 of 3", "", "dead-letters", "peek", "jobs", "--node", node)
+	expectExit(t, 0, "3 of 3", "", "peek", "jobs", "--node", node)
 }
 
 func TestTailOfAnEmptyRoomKeepsNobodyOut(t *testing.T) {
@@ -133,7 +133,7 @@ func TestTailTakesNothingFromQueues(t *testing.T) {
 	for _, name := range []string{
 		"--queue=a", "queue:///a", "/queue/a", "a::b", "topic:///a::b", "$share/g/a", "subscription:///abc",
 	} {
-		expectExit(t, exitUsage, "dead-letters peek", "", "tail", name, "--node", node)
+		expectExit(t, exitUsage, "hyroute peek", "", "tail", name, "--node", node)
 	}
 }
 

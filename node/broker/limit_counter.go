@@ -55,6 +55,7 @@ type charge struct {
 	size, cost int
 	lent       bool // the cost is outside the budget: see maxLent
 	absent     bool // an absence has taken the charge over
+	heldSince  tick // when a consumer got the delivery; only here does it not make each Delivery larger
 }
 
 // NearLimit reports whether the delivery's subscription has used a noticeable part of its topic's limits. It may be

@@ -96,15 +96,15 @@ func (q *queue) measure(r *Report, now time.Time) {
 	r.TakesDeadLetters = q.capacity.tookDeadLetter()
 }
 
-// maxReplaced bounds the search for a list's oldest message, which holds the queue's lock.
-const maxReplaced = 1024
+// maxSearched bounds the search for a list's oldest message, which holds the queue's lock.
+const maxSearched = 1024
 
 // age returns the age of the list's oldest message. A last value takes the place of the one that it replaces, so older
 // messages can follow it.
 func (l *priorityList) age(now time.Time) (age time.Duration) {
 	for s := l.used; s != 0; s = s.rest() {
 		d := l.level(s.highest()).first
-		for replaced := 0; d != nil && replaced < maxReplaced; replaced++ {
+		for replaced := 0; d != nil && replaced < maxSearched; replaced++ {
 			age = max(age, ageOf(d, now))
 			if d.since <= d.number {
 				break
@@ -133,12 +133,33 @@ func ageOf(d *Delivery, now time.Time) time.Duration {
 	return max(now.Sub(time.UnixMilli(since)), 0)
 }
 
+// A tick is a time in tenths of a second. It wraps around, so only differences have a meaning.
+type tick int32
+
+const tickLength = 100 * time.Millisecond
+
+func tickOf(t time.Time) tick { return tick(t.UnixNano() / int64(tickLength)) }
+
+// longestHold returns for how long the consumer has held a message. A redelivered one can precede it in the list.
+func (c *consumer) longestHold(now time.Time) time.Duration {
+	var longest tick
+	end := tickOf(now)
+	for s := c.held.used; s != 0; s = s.rest() {
+		d := c.held.level(s.highest()).first
+		for searched := 0; d != nil && searched < maxSearched; searched++ {
+			longest = max(longest, end-d.charge.heldSince)
+			d = d.next
+		}
+	}
+	return time.Duration(longest) * tickLength
+}
+
 // A ConsumerReport says what one consumer holds.
 type ConsumerReport struct {
 	Guard           Guard // nil for a consumer within the node
 	Suspended       bool
 	Held, HeldBytes int
-	Oldest          time.Duration // the age of the oldest message that it holds
+	Oldest          time.Duration // the longest time for which it has held one of them
 }
 
 // An Inspection describes one queue or subscription.
@@ -174,7 +195,7 @@ func (b *Memory) Inspect(name QueueName) (Inspection, error) {
 	for _, c := range consumers {
 		in.Holders = append(in.Holders, ConsumerReport{
 			Guard: c.anyGuard(), Suspended: c.suspended, Held: c.held.count, HeldBytes: c.heldBytes,
-			Oldest: c.held.age(now),
+			Oldest: c.longestHold(now),
 		})
 	}
 	return in, nil
@@ -230,4 +251,15 @@ func (b *Memory) ReadPage(name QueueName, at *Position, limit int) ([]*Message, 
 		return nil, nil
 	}
 	return q.Page(at, nil, limit)
+}
+
+// ReadScheduled returns up to limit of the scheduled messages, which ReadPage leaves out, in the order they are due.
+func (b *Memory) ReadScheduled(name QueueName, limit int) ([]*Message, error) {
+	q := b.findQueue(name)
+	if q == nil {
+		return nil, nil
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.delayed.peek(limit)
 }

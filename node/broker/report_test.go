@@ -21,11 +21,6 @@ func TestAReplacedValueDoesNotHideAnOlderMessage(t *testing.T) {
 			if got := in.Oldest.Round(time.Second); got != want {
 				t.Errorf("the oldest message is %v old, want %v", got, want)
 			}
-			for _, holder := range in.Holders {
-				if got := holder.Oldest.Round(time.Second); got != want {
-					t.Errorf("the oldest held message is %v old, want %v", got, want)
-				}
-			}
 		}
 		set("often")
 		set("seldom")
@@ -38,6 +33,26 @@ func TestAReplacedValueDoesNotHideAnOlderMessage(t *testing.T) {
 		expect(time.Minute)
 		employ(t, f.queue("prices"), 2)
 		expect(time.Minute)
+	})
+}
+
+func TestAConsumerReportsHowLongItHasHeldAMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, Settings{})
+		to := queueAt("jobs")
+		for range 2 {
+			f.must(f.post(&Message{To: to}))
+		}
+		time.Sleep(time.Hour)
+		w := employ(t, f.queue("jobs"), 3)
+		time.Sleep(time.Minute)
+		w.has[0].Return(true) // and it gets that one again
+		time.Sleep(time.Second)
+		in, err := f.Memory.Inspect(QueueName{At: to})
+		f.must(err)
+		if got := in.Holders[0]; got.Held != 2 || got.Oldest != 61*time.Second {
+			t.Errorf("got %+v, want 2 messages, held for up to 61 s", got)
+		}
 	})
 }
 

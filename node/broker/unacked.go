@@ -29,6 +29,7 @@ func (u *unacked) assign(d *Delivery, c *consumer) {
 // hold makes a consumer the holder of a message.
 func (u *unacked) hold(d *Delivery, c *consumer) {
 	d.consumer = c
+	d.charge.heldSince = tickOf(time.Now())
 	recordDelivery(u.q, d, 0) // after a crash the message is marked as redelivered, but keeps this attempt
 	d.Attempt++
 	c.held.insert(d)

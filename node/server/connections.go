@@ -13,6 +13,7 @@ import (
 func newDirectory(s *Server) *connections.Directory {
 	d := connections.New(connections.Sources{
 		Auth:   s.services.Auth,
+		Names:  func(runtime address.Address) []string { return s.node.Names(runtime) },
 		Socket: func(runtime address.Address) (int, time.Duration) { return s.node.SocketState(runtime) },
 		Rooms: func(runtime address.Address) int {
 			bytes := s.services.rooms.partitions().Backlog(runtime)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -17,17 +18,21 @@ const (
 	peerTimeout = 2 * time.Second
 	nameKey     = "name"
 	maxClientID = 1024 // in bytes; MQTT allows 64 KiB
+	maxNames    = 10
 )
 
 // A Row describes one client.
 type Row struct {
-	ID       string `json:"id"`
-	User     string `json:"user,omitzero"`
-	Client   string `json:"client,omitzero"`
-	Address  string `json:"address"`
-	Runtime  string `json:"runtime,omitzero"`
-	Protocol string `json:"protocol"`
+	ID       string   `json:"id"`
+	User     string   `json:"user,omitzero"`
+	Client   string   `json:"client,omitzero"`
+	Address  string   `json:"address"`
+	Runtime  string   `json:"runtime,omitzero"`
+	Protocol string   `json:"protocol"`
+	Names    []string `json:"names,omitempty"` // see Directory.Names
 	Measurement
+
+	runtime address.Address
 }
 
 // A Measurement is what one node knows of a client. Only the node that serves the connection knows more than bytes.
@@ -41,6 +46,8 @@ type Measurement struct {
 // Sources are the parts of one node that know something of its clients.
 type Sources struct {
 	Auth *auth.Authenticator
+	// Names returns the addresses that a runtime has registered.
+	Names func(runtime address.Address) []string
 	// Socket returns the unwritten bytes and the round trip of a runtime that is connected to this node.
 	Socket func(runtime address.Address) (waiting int, roundTrip time.Duration)
 	// Rooms returns the bytes that wait for a runtime in this node's rooms.
@@ -78,17 +85,36 @@ func (d *Directory) Start() {
 	}
 }
 
-// Clients returns a row for each client, in no particular order and without a Measurement.
+// Clients returns a row for each client, in no particular order and without Names or a Measurement.
 func (d *Directory) Clients() []Row {
 	all := d.sources.Auth.Presence().Clients()
 	rows := make([]Row, len(all))
 	for i, c := range all {
 		rows[i] = Row{
 			ID: c.ID, User: c.User, Client: shorten(c.ClientID), Address: c.Remote, Runtime: c.Runtime.String(),
-			Protocol: c.Protocol,
+			Protocol: c.Protocol, runtime: c.Runtime,
 		}
 	}
 	return rows
+}
+
+// Addresses returns the addresses of a client: the one that its key gives it, and then those with chosen names.
+func (d *Directory) Addresses(r Row) []string {
+	if r.runtime.IsZero() {
+		return nil
+	}
+	byKey := "hyperty://" + r.runtime.Host() + r.runtime.Path()
+	chosen := slices.DeleteFunc(d.sources.Names(r.runtime), func(name string) bool { return name == byKey })
+	return slices.Insert(chosen, 0, byKey)
+}
+
+// Names returns the first addresses of a client that have a chosen name.
+func (d *Directory) Names(r Row) []string {
+	all := d.Addresses(r)
+	if len(all) == 0 {
+		return nil
+	}
+	return all[1:min(len(all), 1+maxNames)]
 }
 
 func shorten(clientID string) string {

@@ -314,6 +314,17 @@ func (r *Registry) Delete(runtime address.Address, request *Request) *refusal.Er
 	return r.changeOwn(runtime, url, func(*engine.Entry) (*engine.Entry, error) { return nil, nil })
 }
 
+// Names returns the addresses of a runtime's live entries, in order.
+func (r *Registry) Names(runtime address.Address) (names []string) {
+	entries, _ := r.Engine.Find(engine.Query{Runtime: runtime}) // a listing can do without them
+	for _, e := range entries {
+		if e.Live {
+			names = append(names, e.URL.String())
+		}
+	}
+	return names
+}
+
 // Registered returns the runtime of the live entry for entity, or zero if there is none.
 func (r *Registry) Registered(entity address.Address) (address.Address, *refusal.Error) {
 	e, err := r.Engine.Read(entity)

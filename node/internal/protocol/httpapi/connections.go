@@ -33,7 +33,8 @@ func (s *Service) listConnections(c *call) *response {
 	measuresAll := after != "" || connectionListing.figure(c) != nil
 	page, _ := connectionListing.read(s, c, after, func(add func(string, connections.Row)) (summary, error) {
 		rows := slices.DeleteFunc(directory.Clients(), func(r connections.Row) bool {
-			return !visible(r.User) || !search.finds(r.User, r.Client, r.Address, r.Runtime)
+			return !visible(r.User) ||
+				!search.finds(r.User, r.Client, r.Address, r.Runtime) && !search.finds(directory.Addresses(r)...)
 		})
 		complete := measuresAll && directory.Measure(s.ctx, rows)
 		for _, row := range rows {
@@ -42,10 +43,13 @@ func (s *Service) listConnections(c *call) *response {
 		return summary{"complete": complete}, nil
 	})
 	body := connectionListing.body(page)
+	rows := page.Values()
 	if !measuresAll {
-		rows := page.Values()
 		body["complete"] = directory.Measure(s.ctx, rows)
-		body[connectionListing.field] = rows
 	}
+	for i := range rows {
+		rows[i].Names = directory.Names(rows[i])
+	}
+	body[connectionListing.field] = rows
 	return jsonResponse(body)
 }

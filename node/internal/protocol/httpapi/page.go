@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -77,6 +78,15 @@ func searchOf(c *call) search { return search(strings.ToLower(c.query.Get("conta
 func (s search) finds(names ...string) bool {
 	contains := func(name string) bool { return strings.Contains(strings.ToLower(name), string(s)) }
 	return s == "" || slices.ContainsFunc(names, contains)
+}
+
+// findsDestination is finds for a full name. People write it without percent-encoding, and IDs without backslashes.
+func (s search) findsDestination(name string) bool {
+	if found := s.finds(name); found || !strings.Contains(name, "%") {
+		return found
+	}
+	decoded, _ := url.PathUnescape(name) // the node has encoded it
+	return s.finds(decoded, strings.ReplaceAll(decoded, `\`, ""))
 }
 
 // pageOf returns the body of a listing that has an index: up to limit items under key and, if there are more, the last

@@ -24,16 +24,17 @@ type queueDetails struct {
 
 // A holder is a consumer of a queue. Only a caller who manages its user learns who it is.
 type holder struct {
-	Connection string `json:"connection,omitzero"`
-	User       string `json:"user,omitzero"`
-	Client     string `json:"client,omitzero"`
-	Address    string `json:"address,omitzero"`
-	Protocol   string `json:"protocol,omitzero"`
-	Internal   bool   `json:"internal,omitzero"` // the node itself, as for a webhook
-	Offline    bool   `json:"offline,omitzero"`
-	Held       int    `json:"held"`
-	HeldBytes  int    `json:"heldBytes"`
-	OldestMs   int64  `json:"oldestMs"`
+	Connection string   `json:"connection,omitzero"`
+	User       string   `json:"user,omitzero"`
+	Names      []string `json:"names,omitempty"`
+	Client     string   `json:"client,omitzero"`
+	Address    string   `json:"address,omitzero"`
+	Protocol   string   `json:"protocol,omitzero"`
+	Internal   bool     `json:"internal,omitzero"` // the node itself, as for a webhook
+	Offline    bool     `json:"offline,omitzero"`
+	Held       int      `json:"held"`
+	HeldBytes  int      `json:"heldBytes"`
+	OldestMs   int64    `json:"oldestMs"`
 }
 
 // A foundQueue is the queue or subscription that a call names.
@@ -84,6 +85,7 @@ func (s *Service) describeHolders(c *call, reports []broker.ConsumerReport) []ho
 	for _, client := range s.options.Connections.Clients() {
 		for _, h := range visible[client.ID] {
 			if client.User == h.User { // a runtime can have returned as another user
+				h.Names = s.options.Connections.Names(client)
 				h.Client = client.Client
 				h.Address = client.Address
 				h.Protocol = client.Protocol

@@ -74,6 +74,62 @@ type letters struct {
 	Next     string
 }
 
+// waitingIn reads all pages of a queue's waiting messages.
+func waitingIn(s site, name string, limit int) (texts []string) {
+	s.t.Helper()
+	for after := ""; ; {
+		page := read[letters](s, fmt.Sprintf("queue-messages/%s?limit=%d%s", url.PathEscape(name), limit, after))
+		for _, m := range page.Messages {
+			texts = append(texts, m.Text)
+		}
+		if page.Next == "" {
+			return texts
+		}
+		after = "&after=" + page.Next
+	}
+}
+
+func TestWaitingMessagesAreListedAndStay(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := startInBubble(t, server.Config{})
+		s.call("GET queue-messages/jobs", "").is(404)
+		for i, options := range []string{"delay=7200000", "", "priority=9", "delay=3600000", "", "delay=9000000"} {
+			s.call("POST queues/jobs?"+options, fmt.Sprint(i), "Content-Type", "text/plain").is(200)
+		}
+		for limit := 1; limit <= 7; limit++ {
+			equal(t, fmt.Sprint(waitingIn(s, "jobs", limit)), "[2 1 4 3 0 5]")
+		}
+		s.call("GET queue-messages/jobs", "").is(200, `"due":"2000-01-01T01:00:0`)
+		s.call("GET queues/jobs", "").is(200, `"waiting":6`)
+		s.call("GET queue-messages/jobs?after=AA", "").is(400)
+	})
+}
+
+func TestASubscriptionShowsOnlyTheTopicsThatOneMayBrowse(t *testing.T) {
+	t.Parallel()
+	s := start(t, server.Config{Settings: withLogins(), MQTT: "127.0.0.1:0"})
+	c := testclient.Connect(testclient.MQTT, testclient.Login{
+		Node: s, ID: "both", Token: token("worker", allRights), Durable: true,
+	})
+	topics := []string{"open", "closed"}
+	for _, topic := range topics {
+		must(0, c.Subscribe(testclient.Source{From: "topic:///" + topic}))
+	}
+	c.Drop()
+	id := read[struct{ Queues []struct{ ID string } }](s, "queues?match=open").Queues[1].ID
+	eventually(t, "it is offline", func() bool {
+		return read[struct{ Consumers int }](s, "queues/"+url.PathEscape(id)).Consumers == 0
+	})
+	for _, topic := range topics {
+		s.call("POST topics/"+topic, topic, "Content-Type", "text/plain").is(200)
+	}
+	equal(t, fmt.Sprint(waitingIn(s, id, 1)), "[open closed]")
+	s.token = token("viewer", destinations.Right{Pattern: "open", Browse: true})
+	equal(t, fmt.Sprint(waitingIn(s, id, 1)), "[open]")
+	s.call("GET queue-messages/"+url.PathEscape(id), "").is(200, `"from":"topic:///open"`)
+}
+
 func TestAQueueNamesItsConsumersAndDeadLetters(t *testing.T) {
 	t.Parallel()
 	const loopback = "127.0.0.1:0"

@@ -95,7 +95,7 @@ func (s *Service) listQueues(c *call) *response {
 	page, err := queueListing.read(s, c, string(after), func(add func(string, listedQueue)) (summary, error) {
 		var backlog queuelist.Backlog
 		err := s.viewer(c).Visit(pattern, func(row queuelist.Row) {
-			if search.finds(row.At, row.Subscription, row.User, row.Client) {
+			if search.findsDestination(row.At) || search.finds(row.Subscription, row.User, row.Client) {
 				backlog.Add(row)
 				add(row.Key, describeQueue(row))
 			}

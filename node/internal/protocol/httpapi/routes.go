@@ -62,6 +62,7 @@ var routes = []route{
 	{http.MethodDelete, "log-entries/{room}", []string{"id", "user"}, 0, false, (*Service).eraseEntries},
 	{http.MethodGet, "queues", byPattern, 0, false, (*Service).listQueues},
 	{http.MethodGet, "queues/{name}", nil, 0, false, (*Service).inspectQueue},
+	{http.MethodGet, "queue-messages/{name}", paged, 0, false, (*Service).listWaiting},
 	{http.MethodGet, "dead-letters/{name}", paged, 0, false, (*Service).listDeadLetters},
 	{http.MethodGet, "usage", byUser, 0, false, (*Service).listUsage},
 	{http.MethodGet, "connections", byUser, 0, false, (*Service).listConnections},

@@ -67,6 +67,7 @@ func (r *apiRun) inspectQueues(k *token) {
 			want = 404
 		}
 		path := url.PathEscape("queue:///" + r.dotted(n))
+		r.call(k, "GET queue-messages/"+path, "", want, nil)
 		if r.call(k, "GET queues/"+path, "", want, nil) {
 			r.tally["inspected"]++
 			want = statusIf(k.rights.permit(browse, queue, name{"dead"}))

@@ -143,12 +143,14 @@ func (r *apiRun) checkTenant(x, other *tenant) {
 	for _, id := range subscriptionIDs.FindAllString(r.readAll(other, "queues", ""), -1) {
 		r.call(other.token, "GET queues/"+url.PathEscape(id), "", 200, nil)
 		r.call(x.token, "GET queues/"+url.PathEscape(id), "", 404, nil)
+		r.call(x.token, "GET queue-messages/"+url.PathEscape(id), "", 404, nil)
 		r.call(x.token, "GET dead-letters/"+url.PathEscape(id), "", 404, nil)
 		r.call(other.token, "GET dead-letters/"+url.PathEscape(id), "", 403, nil) // all tenants share that queue
 		r.tally["subscriptions"]++
 	}
 	for _, own := range other.owns["queues"] {
 		r.call(x.token, "GET queues/"+own, "", 403, nil)
+		r.call(x.token, "GET queue-messages/"+own, "", 403, nil)
 		r.call(x.token, "GET dead-letters/"+own, "", 403, nil)
 	}
 	r.call(x.token, "GET usage?user="+other.user.name, "", 403, nil)
