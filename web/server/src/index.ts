@@ -3,8 +3,8 @@ import { findBinary } from "./binary.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import { checkOptions } from "./options.ts";
 import { PortReservations } from "./ports.ts";
-import type { Environment } from "./protocol.ts";
-import { signToken, withSecret } from "./token.ts";
+import type { Environment, Launch } from "./protocol.ts";
+import { readTokenSettings, signToken, type TokenSettings, withSecret } from "./token.ts";
 import type { LocalNode, NodeOptions } from "./types.ts";
 
 export type { Claims, LocalNode, NodeOptions, Ports, Right } from "./types.ts";
@@ -21,7 +21,9 @@ export async function startNode(options: NodeOptions = {}): Promise<LocalNode> {
   const env = { ...inheritedEnvironment(), HYROUTE_MEMORY: "true", ...options.env };
   const reservations = new PortReservations();
   const flags = await reservations.assign([`--listen=127.0.0.1:${options.port ?? 0}`, ...(options.flags ?? [])]);
-  const lifecycle = new Lifecycle({ binary, config, data: options.data, flags, env, cwd: process.cwd() }, options.log);
+  const launch: Launch = { binary, config, data: options.data, flags, env, cwd: process.cwd() };
+  const lifecycle = new Lifecycle(launch, options.log);
+  let tokenSettings: TokenSettings | undefined;
   const stop = () => lifecycle.stop().finally(() => reservations.release());
 
   const url = await lifecycle.start().catch(async (error) => {
@@ -34,11 +36,15 @@ export async function startNode(options: NodeOptions = {}): Promise<LocalNode> {
     httpUrl: new URL(url).origin.replace(/^ws/, "http"),
     port: listen!,
     ports,
-    token: (claims) => signToken(claims, config, env),
+    token(claims) {
+      tokenSettings ??= readTokenSettings(launch);
+      return signToken(claims, tokenSettings);
+    },
     stop,
     kill: () => lifecycle.kill(),
     async restart() {
       await lifecycle.start();
+      tokenSettings = undefined; // the file may have changed
     },
   };
 }

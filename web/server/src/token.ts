@@ -1,11 +1,15 @@
 // Signs tokens that a node with a given configuration accepts.
+import { execFileSync } from "node:child_process";
 import { createHmac, randomBytes } from "node:crypto";
 import { runInNewContext } from "node:vm";
 import { isRecord } from "./options.ts";
-import type { Environment } from "./protocol.ts";
+import type { Environment, Launch } from "./protocol.ts";
 import type { Claims, NodeOptions } from "./types.ts";
 
 type Config = NodeOptions["config"];
+
+/** The settings of `auth.jwt` that a token depends on. Those that are not set are empty. */
+export type TokenSettings = Record<"secret" | "algorithm" | "audience" | "issuer", string>;
 
 const lifetimeSeconds = 3600;
 const hashes: Record<string, string> = { HS256: "sha256", HS384: "sha384", HS512: "sha512" };
@@ -24,25 +28,42 @@ export function withSecret(config: Config): Config {
   return copy;
 }
 
-export function signToken(claims: Claims, config: Config, env: Environment): string {
+export function readTokenSettings({ binary, config, flags, cwd, env }: Launch): TokenSettings {
+  const file = config ?? flagValue(flags, "--config") ?? env.HYROUTE_CONFIG;
+  if (file && typeof file === "string") {
+    // Only the node's own parser reads a file as the node does.
+    const options = { cwd, env, encoding: "utf8", stdio: "pipe", windowsHide: true, timeout: 60_000 } as const;
+    return JSON.parse(execFileSync(binary, ["token-settings", "--", file], options));
+  }
+  const { secret, algorithm, audience, issuer } = jwtSection(config) ?? {};
+  return {
+    secret: readSetting(Array.isArray(secret) ? secret[0] : secret, env),
+    algorithm: readSetting(algorithm, env),
+    audience: readSetting(audience, env),
+    issuer: readSetting(issuer, env),
+  };
+}
+
+function flagValue(flags: string[], name: string): string | undefined {
+  const words = flags.flatMap((flag) => (flag.startsWith(`${name}=`) ? [name, flag.slice(name.length + 1)] : [flag]));
+  return words.includes(name) ? words[words.lastIndexOf(name) + 1] : undefined;
+}
+
+export function signToken(claims: Claims, { secret, algorithm, audience, issuer }: TokenSettings): string {
   if (!isRecord(claims) || typeof claims.sub !== "string") {
     throw new TypeError('token: the claims must name the user, as in { sub: "alice" }');
   }
-  const jwt = jwtSection(config) ?? {};
-  const secret = readSetting(Array.isArray(jwt.secret) ? jwt.secret[0] : jwt.secret, env);
   if (!secret) {
     throw new Error(
-      "token: startNode needs a config object with auth.jwt.secret; { auth: { jwt: {} } } gets a random one",
+      "token: the configuration has no auth.jwt.secret; the config object { auth: { jwt: {} } } gets a random one",
     );
   }
-  const alg = readSetting(jwt.algorithm, env) ?? "HS256";
+  const alg = algorithm || "HS256";
   const hash = hashes[alg];
   if (!hash) throw new Error(`token: a secret cannot sign with ${alg}, only with ${Object.keys(hashes).join(", ")}`);
 
   const iat = Math.floor(realNow() / 1000);
-  const aud = readSetting(jwt.audience, env);
-  const iss = readSetting(jwt.issuer, env);
-  const payload = { iat, exp: iat + lifetimeSeconds, aud, iss, ...claims };
+  const payload = { iat, exp: iat + lifetimeSeconds, aud: audience || undefined, iss: issuer || undefined, ...claims };
   const signed = `${encode({ alg, typ: "JWT" })}.${encode(payload)}`;
   return `${signed}.${createHmac(hash, secret).update(signed).digest("base64url")}`;
 }
@@ -56,10 +77,9 @@ function realNow(): number {
 }
 
 /** Expands the variables in a setting, as the node does. */
-function readSetting(value: unknown, env: Environment): string | undefined {
+function readSetting(value: unknown, env: Environment): string {
   const variable = /\$\$\{|\$\{(\w+)(?::-([^}]*))?\}/g;
-  const text = String(value ?? "").replace(variable, (_, name, fallback = "") => (name ? env[name] || fallback : "${"));
-  return text || undefined;
+  return String(value ?? "").replace(variable, (_, name, fallback = "") => (name ? env[name] || fallback : "${"));
 }
 
 function encode(value: object): string {

@@ -53,7 +53,7 @@ export interface LocalNode {
   readonly httpUrl: string;
   readonly port: number;
   readonly ports: Readonly<Ports>;
-  /** Signs a token with the secret in `config.auth.jwt`. It adds `iat`, `exp`, and the configured `aud` and `iss`. */
+  /** Signs a token with the configuration's `auth.jwt.secret`. It adds `iat`, `exp`, and any `aud` and `iss`. */
   token(claims: Claims): string;
   /** Shuts the node down, and deletes its temporary files. */
   stop(): Promise<void>;

@@ -61,6 +61,21 @@ test("the node accepts the tokens of its configuration", async (t) => {
   }
 });
 
+test("the node accepts the tokens of its configuration file, also once that has changed", async (t) => {
+  const file = join(temporaryFolder(t), "node.yaml");
+  const write = (jwt) => writeFileSync(file, `api: true\nauth:\n  jwt:\n    ${jwt.join("\n    ")}\n`);
+  const claims = { sub: "alice", rights: [{ pattern: "#", browse: true }] };
+  for (const options of [{ config: file }, { flags: [`--config=${file}`] }]) {
+    write([`secret: \${SECRET} # a comment`]);
+    const node = await startNode({ ...options, env: { SECRET: "s".repeat(64) } });
+    t.after(node.stop);
+    assert.equal(await status(`${node.httpUrl}/api/v1/rooms`, node.token(claims)), 200);
+    write([`secret: ['${"t".repeat(64)}']`, "algorithm: HS512", "audience: app", "issuer: https://a.example"]);
+    await node.restart();
+    assert.equal(await status(`${node.httpUrl}/api/v1/rooms`, node.token(claims)), 200);
+  }
+});
+
 test("a test may mock the date and queueMicrotask", async (t) => {
   const node = await startNode({ config: { auth: { jwt: {} } } });
   t.after(node.stop);
