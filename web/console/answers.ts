@@ -13,6 +13,7 @@ export interface Connections extends Paging {
   connections: {
     id: string;
     user?: string;
+    names?: string[];
     client?: string;
     address: string;
     runtime?: string;
@@ -76,6 +77,7 @@ export interface Queues extends Paging {
 export interface Holder {
   connection?: string;
   user?: string;
+  names?: string[];
   client?: string;
   address?: string;
   protocol?: string;
@@ -92,10 +94,12 @@ export interface InspectedQueue extends Queue {
   holders: Holder[];
 }
 
-export interface DeadLetters extends Paging {
+export interface Messages extends Paging {
+  /** For dead letters, where they are. */
   queue?: string;
   messages: {
     time?: string;
+    due?: string;
     from?: string;
     user?: string;
     reason?: string;

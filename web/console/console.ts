@@ -36,6 +36,7 @@ function endSession(): void {
   session = undefined;
   listing?.close();
   queue?.close();
+  queue = undefined;
   tail.clear();
   connections.clear("Loading…");
   backlog.clear("Loading…");
@@ -85,8 +86,11 @@ function showView(): void {
   const focusInTable = byId("rows").contains(document.activeElement);
   listing?.close();
   listing = view && new Listing(session, name, subject, place.get("sort") ?? "");
-  queue?.close();
-  queue = name === "queue" ? new QueueDetails(session, subject) : undefined;
+  const queueName = view?.sibling && subject;
+  if (queue?.name !== queueName) {
+    queue?.close();
+    queue = queueName ? new QueueDetails(session, queueName) : undefined;
+  }
   byId("queue").hidden = !queue;
   byId("listing").hidden = !view;
   byId("tail").hidden = name !== "tail";
@@ -135,7 +139,7 @@ byId("logout").onclick = () => {
 };
 byId("follow").onsubmit = (event) => {
   event.preventDefault();
-  if (session) void tail.follow(topicInput.value.trim(), session.token);
+  if (session) void tail.follow(topicInput.value.trim(), session);
 };
 byId("stop").onclick = () => tail.stop();
 addEventListener("hashchange", showView);

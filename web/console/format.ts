@@ -29,6 +29,20 @@ export function printable(text: string): string {
   return text.replace(/[^\P{Cc}\s]|\p{Bidi_Control}/gu, escaped);
 }
 
+/** A queue's or topic's full name without its percent-encoding. */
+export function decoded(name: string): string {
+  try {
+    return decodeURIComponent(name);
+  } catch {
+    return name; // a header or the page's URL can have any text
+  }
+}
+
+/** The names that a client has chosen, without the part that all have in common. */
+export function shortNames(addresses: string[] = []): string {
+  return addresses.map((address) => address.replace(/^hyperty:\/\/[^/]+\//, "")).join(", ");
+}
+
 export function bytesOf(base64: string): Uint8Array {
   const binary = atob(base64);
   return new Uint8Array(binary.length).map((_, i) => binary.charCodeAt(i));

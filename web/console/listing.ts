@@ -32,13 +32,14 @@ export class Listing {
     this.#subject = subject;
     this.#sort = sort || (view.sort ?? "");
     this.#table = new Table(byId("rows"), view.columns);
-    setText(byId("title"), view.parent ? `${view.title} ${printable(subject)}` : view.title);
+    setText(byId("title"), view.parent && !view.sibling ? `${view.title} ${printable(subject)}` : view.title);
     byId("refresh").hidden = !view.once;
     byId("refresh").onclick = () => this.#open([]);
     this.#offerSearch(name, sort);
     this.#offerSorting(name);
+    this.#offerSibling();
     this.#show({ rows: [] });
-    this.#open([]);
+    this.#open(history.state?.cursors ?? []);
   }
 
   close(): void {
@@ -47,6 +48,16 @@ export class Listing {
     byId("rows").replaceChildren();
     setText(byId("title"), "");
     byId<HTMLInputElement>("filter").value = "";
+    byId<HTMLAnchorElement>("sibling").href = "#";
+  }
+
+  #offerSibling(): void {
+    const { sibling } = this.#view;
+    const link = byId<HTMLAnchorElement>("sibling");
+    link.hidden = !sibling;
+    if (!sibling) return;
+    link.href = linkTo(sibling, this.#subject);
+    setText(link, views.get(sibling)!.title);
   }
 
   #offerSearch(name: string, sort: string): void {
@@ -78,6 +89,7 @@ export class Listing {
 
   #open(cursors: Cursor[]): void {
     this.#cursors = cursors;
+    history.replaceState({ cursors }, ""); // the browser's Back returns to this page
     this.#polling.abort();
     this.#polling = new AbortController();
     setText(byId("range"), "Loading…");

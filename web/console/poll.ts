@@ -1,4 +1,4 @@
-import { Refusal } from "./session.ts";
+import { Missing, Refusal } from "./session.ts";
 
 const interval = 2000;
 
@@ -14,7 +14,7 @@ export interface Poll<Result> {
 
 /**
  * Reads and shows a result repeatedly while the page is visible, until the signal aborts. A refusal ends the polling,
- * because each repeat would add to the node's log of refusals.
+ * because each repeat would add to the node's log of refusals. A missing subject does neither.
  */
 export async function poll<Result>(signal: AbortSignal, task: Poll<Result>): Promise<void> {
   for (;;) {
@@ -27,7 +27,7 @@ export async function poll<Result>(signal: AbortSignal, task: Poll<Result>): Pro
       if (task.once) return;
     } else if (outcome.reason instanceof Refusal) {
       task.refused(outcome.reason.message);
-      return;
+      if (!(outcome.reason instanceof Missing)) return;
     } else {
       task.failed(outcome.reason.message);
     }

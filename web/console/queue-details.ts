@@ -1,7 +1,7 @@
 import { byId, make, setText } from "../page/elements.ts";
 import { byteSize } from "../page/words.ts";
 import type { Holder, InspectedQueue } from "./answers.ts";
-import { age, count, printable, rate } from "./format.ts";
+import { age, count, decoded, printable, rate, shortNames } from "./format.ts";
 import { poll } from "./poll.ts";
 import { markOf, stateOf } from "./queue-views.ts";
 import type { Session } from "./session.ts";
@@ -21,22 +21,25 @@ const figures: [label: string, text: (queue: InspectedQueue) => string][] = [
 ];
 
 const columns: Column[] = [
-  ["Consumer"],
+  ["User"],
+  ["Name"],
   ["Address", "short"],
   ["Protocol", "short"],
   ["Client", "code"],
   ["Held", "number"],
   ["Size", "number"],
-  ["Oldest", "number"],
+  ["Held for", "number"],
 ];
 
 /** Shows one queue's figures and consumers, and keeps them up to date until it is closed. */
 export class QueueDetails {
+  readonly name: string;
   readonly #table = new Table(byId("holders"), columns);
   readonly #values = figures.map(() => make("dd"));
   readonly #polling = new AbortController();
 
   constructor(session: Session, name: string) {
+    this.name = name;
     const items = figures.map(([label], i) => {
       const item = make("div");
       item.append(make("dt", "", label), this.#values[i]!);
@@ -44,7 +47,7 @@ export class QueueDetails {
     });
     byId("figures").replaceChildren(...items);
     this.#clear("");
-    setText(byId("queue-title"), printable(name));
+    setText(byId("queue-title"), printable(decoded(name)));
     void poll(this.#polling.signal, {
       read: () => session.get<InspectedQueue>(`queues/${encodeURIComponent(name)}`),
       show: (queue) => this.#show(queue),
@@ -68,7 +71,8 @@ export class QueueDetails {
   }
 
   #show(queue: InspectedQueue): void {
-    const { at, subscription, holders } = queue;
+    const { subscription, holders } = queue;
+    const at = decoded(queue.at);
     setText(byId("queue-title"), printable(subscription ? `${at} for ${subscription}` : at));
     byId("figures").hidden = false;
     for (const [i, [, text]] of figures.entries()) setText(this.#values[i]!, text(queue));
@@ -84,11 +88,12 @@ export class QueueDetails {
 }
 
 function rowOf(holder: Holder, place: number): Row {
-  const { connection, client, address, protocol, offline, held, heldBytes, oldestMs } = holder;
+  const { connection, names, client, address, protocol, offline, held, heldBytes, oldestMs } = holder;
   return {
     key: String(place),
     cells: [
       userOf(holder),
+      shortNames(names),
       offline ? "(offline)" : address,
       protocol,
       client ?? connection,
@@ -99,7 +104,8 @@ function rowOf(holder: Holder, place: number): Row {
   };
 }
 
-function userOf({ user, connection, internal }: Holder): string {
+function userOf({ user, names, connection, internal }: Holder): string {
   if (internal) return "(the node)";
+  if (names) return user ?? "";
   return user ?? (connection ? "(anonymous)" : "(not shown to you)");
 }

@@ -1,10 +1,11 @@
-// The listings of queues, and of one queue's dead letters.
+// The listings of queues, and of one queue's messages.
 import { byteSize } from "../page/words.ts";
-import type { DeadLetters, Queue, Queues } from "./answers.ts";
-import { age, bytesOf, count, dateTime, preview, rate } from "./format.ts";
+import type { Messages, Queue, Queues } from "./answers.ts";
+import { age, bytesOf, count, dateTime, decoded, preview, rate } from "./format.ts";
+import type { Session } from "./session.ts";
 import { mqttWarning } from "./spelling.ts";
 import type { Row } from "./table.ts";
-import { limit, linkTo, queryOf, type View } from "./view.ts";
+import { type Choice, limit, linkTo, type Page, queryOf, type View } from "./view.ts";
 
 export const queues: View = {
   title: "Queues, topics and subscriptions",
@@ -37,7 +38,7 @@ function rowOf(queue: Queue): Row {
   const { at, subscription, id, user, client, consumers } = queue;
   const isTopic = !id && at.startsWith("topic:") && !at.includes("::");
   const mark = markOf(queue);
-  const names = [at, stateOf(queue), subscription, user, client];
+  const names = [decoded(at), stateOf(queue), subscription, user, client];
   const sizes = [queue.bytes, queue.memoryBytes].map((bytes) => (bytes > 0 ? byteSize(bytes) : ""));
   const figures = [
     count(queue.ready),
@@ -65,20 +66,47 @@ export function markOf({ growing, deadLetters, waiting }: Queue): Row["mark"] {
   return growing ? "growing" : undefined;
 }
 
-export const deadLetters: View = {
-  title: "Dead letters of",
+const messages = {
   parent: "queues",
   once: true,
-  columns: [["Sent", "short"], ["To"], ["User"], ["Reason"], ["Size", "number"], ["Body", "code"]],
-  async read(session, { subject, after }) {
-    const route = `dead-letters/${encodeURIComponent(subject)}`;
-    const { messages, next, queue } = await session.get<DeadLetters>(route, { after, limit });
-    const rows = messages.map(({ time, from, user, reason, size, text, bytes }, i) => ({
-      key: String(i),
-      cells: [dateTime(time), from, user, reason, byteSize(size), preview(text ?? bytesOf(bytes ?? ""))],
-    }));
-    if (queue === undefined) return { rows, warning: "This queue has no dead-letter queue, and drops what fails." };
-    if (next && rows.length < limit) return { rows, next, warning: `${queue} is long. Press Next to search on.` };
-    return { rows, next };
+  columns: [["Sent", "short"], ["Due", "short"], ["To"], ["User"], ["Reason"], ["Size", "number"], ["Body", "code"]],
+} satisfies Partial<View>;
+
+export const waiting: View = {
+  ...messages,
+  title: "Waiting messages",
+  sibling: "dead-letters",
+  read: (session, choice) => readMessages(session, "queue-messages", choice),
+};
+
+export const deadLetters: View = {
+  ...messages,
+  title: "Dead letters",
+  sibling: "queue",
+  async read(session, choice) {
+    const page = await readMessages(session, "dead-letters", choice);
+    return page.queue ? page : { ...page, warning: "This queue has no dead-letter queue, and drops what fails." };
   },
 };
+
+async function readMessages(session: Session, route: string, { subject, after }: Choice): Promise<Page & Messages> {
+  const answer = await session.get<Messages>(`${route}/${encodeURIComponent(subject)}`, { after, limit });
+  const rows = answer.messages.map(({ time, due, from = "", user, reason, size, text, bytes = "" }, i) => ({
+    key: String(i),
+    cells: [
+      dateTime(time),
+      dateTime(due),
+      decoded(from),
+      user,
+      reason,
+      byteSize(size),
+      preview(text ?? bytesOf(bytes)),
+    ],
+  }));
+  const isCut = answer.next && rows.length < limit;
+  return {
+    ...answer,
+    rows,
+    warning: isCut ? "One page covers only a part of the queue. Press Next for more." : undefined,
+  };
+}

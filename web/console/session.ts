@@ -11,6 +11,9 @@ export type Query = Record<string, string | number>;
 /** An answer of the node that a repeated call would get again. */
 export class Refusal extends Error {}
 
+/** The subject of the call does not exist, but may come into being. */
+export class Missing extends Refusal {}
+
 export interface SessionEvents {
   /** A call has ended. `problem` says why it did not reach the API, and is empty if it did. */
   answered(problem: string): void;
@@ -55,6 +58,7 @@ export class Session {
     }
     this.#events.answered(body ? "" : text);
     if (!body || status === 429 || status >= 500) throw new Error(text);
+    if (status === 404) throw new Missing(text);
     if (status !== 200) throw new Refusal(text);
     return body as Body;
   }

@@ -1,4 +1,4 @@
-import { make, setText } from "../page/elements.ts";
+import { make } from "../page/elements.ts";
 import { printable } from "./format.ts";
 
 /** A column's heading, the class of its cells, and the name of its order in the HTTP API. */
@@ -52,7 +52,10 @@ export class Table {
       element.dataset.mark = mark;
       for (const cell of element.cells) {
         cell.hidden = !used[cell.cellIndex];
-        setText(cell.querySelector("a") ?? cell, printable(cells[cell.cellIndex] ?? ""));
+        const text = printable(cells[cell.cellIndex] ?? "");
+        const target = cell.querySelector("a") ?? cell;
+        if (target.textContent === text) continue;
+        target.replaceChildren(...(this.#columns[cell.cellIndex]![1] ? [text] : breakable(text)));
       }
     }
   }
@@ -84,4 +87,9 @@ export class Table {
     }
     return element;
   }
+}
+
+/** Lets a name that does not fit break between its words. */
+function breakable(name: string): (string | Node)[] {
+  return name.split(/(?<=[./_])(?![./_])/).flatMap((word) => [word, make("wbr")]);
 }

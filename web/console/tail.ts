@@ -1,9 +1,11 @@
-import { byId, setText } from "../page/elements.ts";
+import { byId, make, setText } from "../page/elements.ts";
 import type { Delivered, Runtime, Warning } from "../src/index.ts";
-import { count, preview } from "./format.ts";
-import { root } from "./session.ts";
+import type { Queues } from "./answers.ts";
+import { count, decoded, preview } from "./format.ts";
+import { root, type Session } from "./session.ts";
 import { mqttWarning, withoutPrefix } from "./spelling.ts";
 import { type Column, type Row, Table } from "./table.ts";
+import { linkTo } from "./view.ts";
 
 const maxRows = 200;
 const drawDelay = 100;
@@ -18,7 +20,7 @@ export class Tail {
   #received = 0;
   #drawing = false;
 
-  async follow(typed: string, token: string): Promise<void> {
+  async follow(typed: string, session: Session): Promise<void> {
     const topic = withoutPrefix(typed);
     this.clear();
     this.#following = new AbortController();
@@ -28,7 +30,8 @@ export class Tail {
     try {
       checkPlain(topic);
       setText(byId("tail-notice"), mqttWarning(topic));
-      const runtime = await this.#connect(token, signal);
+      void warnOfQueue(topic, session, signal);
+      const runtime = await this.#connect(session.token, signal);
       const add = (message: Delivered): void => {
         if (!signal.aborted) this.#add(message);
       };
@@ -96,7 +99,7 @@ export class Tail {
     const value = /[/+]json\b/i.test(contentType) ? message.text() : message.value; // parsing rounds large numbers
     this.#received++;
     const key = count(this.#received);
-    this.#rows.unshift({ key, cells: [key, timeOfDay.format(), from, user, preview(value)] });
+    this.#rows.unshift({ key, cells: [key, timeOfDay.format(), decoded(from), user, preview(value)] });
     if (this.#rows.length > maxRows) this.#rows.pop();
     if (this.#drawing) return;
     this.#drawing = true;
@@ -105,6 +108,18 @@ export class Tail {
       this.#table.show(this.#rows);
     }, drawDelay);
   }
+}
+
+/** Warns if a queue has the name that was taken for a topic's. */
+async function warnOfQueue(name: string, session: Session, signal: AbortSignal): Promise<void> {
+  if (/[*#]|^\w+:\/\//.test(name)) return;
+  const match = `queue:///${encodeURIComponent(name)}`;
+  const answer = await session.get<Queues>("queues", { match }).catch(() => undefined); // a hint is not worth an error
+  const queue = answer?.queues.find(({ at }) => at.startsWith("queue:"));
+  if (!queue || signal.aborted) return;
+  const link = make("a", "", "Show the queue's messages");
+  link.href = linkTo("queue", queue.at);
+  byId("tail-notice").replaceChildren(`This is the topic ${name}, not the queue of that name. `, link);
 }
 
 /** Refuses the names with which a subscription would take messages from a queue, or set its parameters. */

@@ -24,6 +24,8 @@ export interface View {
   title: string;
   /** For the view of one room, user or queue, the listing that leads to it. */
   parent?: string;
+  /** For a view that stands below a queue's figures, the other such view. */
+  sibling?: string;
   /** The placeholder of its search, if it has one. */
   search?: string;
   /** The order until the user chooses one. */

@@ -2,17 +2,18 @@
 import { byteSize, milliseconds } from "../page/words.ts";
 import { decode } from "../src/base/cbor.ts";
 import type { Connections, LogItem, Logs, Members, Rooms, Usage } from "./answers.ts";
-import { age, bytesOf, count, dateTime, preview } from "./format.ts";
-import { deadLetters, queues } from "./queue-views.ts";
+import { age, bytesOf, count, dateTime, preview, shortNames } from "./format.ts";
+import { deadLetters, queues, waiting } from "./queue-views.ts";
 import type { Query, Session } from "./session.ts";
 import { limit, linkTo, type Page, queryOf, type View } from "./view.ts";
 
 const connections: View = {
   title: "Connections",
-  search: "Part of a user, client ID or address",
+  search: "Part of a user, name or address",
   sort: "name",
   columns: [
     ["User", "", "name"],
+    ["Name"],
     ["Address", "short"],
     ["Protocol", "short"],
     ["Node"],
@@ -35,12 +36,20 @@ const user: View = {
 async function readConnections(session: Session, query: Query): Promise<Page> {
   const answer = await session.get<Connections>("connections", { ...query, limit });
   const rows = answer.connections.map((connection) => {
-    const { id, user, client, address, protocol, node, runtime, ageMs, waitingBytes, roundTripMs } = connection;
+    const { id, user, names, client, address, protocol, node, runtime, ageMs, waitingBytes, roundTripMs } = connection;
     const figures = [age(ageMs), byteSize(waitingBytes), roundTripMs === undefined ? "" : milliseconds(roundTripMs)];
     return {
       key: JSON.stringify([id, user]),
       link: user && linkTo("user", user),
-      cells: [user ?? "(anonymous)", address, protocol, node, client ?? runtime, ...figures],
+      cells: [
+        user ?? (names ? "" : "(anonymous)"),
+        shortNames(names),
+        address,
+        protocol,
+        node,
+        client ?? runtime,
+        ...figures,
+      ],
     };
   });
   return { ...answer, rows };
@@ -158,5 +167,16 @@ function valueIn(item: LogItem): unknown {
 }
 
 export const views = new Map<string, View>(
-  Object.entries({ connections, user, rooms, members, logs, entries, queues, queue: deadLetters, usage }),
+  Object.entries({
+    connections,
+    user,
+    rooms,
+    members,
+    logs,
+    entries,
+    queues,
+    queue: waiting,
+    "dead-letters": deadLetters,
+    usage,
+  }),
 );

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 import { startCluster } from "../../../internal/testbed/launcher.mjs";
 import { escapePattern } from "../../dist/hyroute-node.js";
 import { root } from "../corpus.mjs";
@@ -51,7 +52,7 @@ async function addTenant(t, node, org) {
   const room = await me.join(name, { state: `state of ${name}` });
   const log = await room.openLog();
   await log.append(`entry of ${name}`);
-  await me.queue(name).send("job");
+  await me.queue(name).send(`job of ${name}`);
   const subscriber = await me.topic(`${org}.news`).subscribe(() => {}, { durable: name });
   await subscriber.close();
   await me.topic(`${org}.news`).publish("news");
@@ -83,10 +84,15 @@ test("two tenants see only their own, markup stays text, and the token is kept n
         await showsOnlyOwn(tab, `${detail} of ${name}`);
       }
       await tab.click("Queues");
-      await showsOnlyOwn(tab, `queue:///${own.org}.`);
+      await showsOnlyOwn(tab, `queue:///${name}`);
+      await tab.click(`queue:///${name}`);
+      await showsOnlyOwn(tab, `job of ${name}`);
+      await tab.click("Queues");
       await tab.shows("tr", `topic:///${own.org}.news`, name);
       await tab.click(`topic:///${own.org}.news`);
       await tab.shows("#queue", `for ${name}`, "no consumer");
+      await tab.shows("#rows tr", `topic:///${own.org}.news`, name);
+      await tab.click("Dead letters");
       await tab.shows("#notice", "browse on queue:///dead-letters");
       await tab.click("Usage");
       await showsOnlyOwn(tab, name);
@@ -290,6 +296,8 @@ test("a growing queue comes first, and its page has its consumers and dead lette
       await tab.click("queue:///work/slow");
       await tab.shows("#queue", "growing", "Failed1", "Held1");
       await tab.shows("#holders", me.url.split("/").at(-1));
+      await tab.shows("#rows tr", "job");
+      await tab.click("Dead letters");
       await tab.shows("#rows tr", "no order", "invalid\\u202e");
       await tab.click("Queues");
       await tab.enter("filter", "A.5");
@@ -304,6 +312,134 @@ test("a growing queue comes first, and its page has its consumers and dead lette
     clearInterval(sending);
   }
 });
+
+test("queues and clients, as an operator looks for them", async (t) => {
+  const node = await durableNode(t, ["--console"]);
+  const me = await open(t, node.url, { name: "worker" });
+  const inBoth = await visit(t, node);
+  const readJobs = async () => (await fetch(urlOf(node, "/api/v1/queues/jobs"))).json();
+
+  await t.test("a queue's page waits for the queue, and shows its messages without taking them", async () => {
+    await inBoth(async (tab) => {
+      await tab.page.evaluate(() => location.assign("#queue=jobs"));
+      for (const id of ["#queue-notice", "#notice"]) await tab.shows(id, "there is no queue");
+    });
+    await me.queue("jobs").send("scheduled", { delay: 3_600_000 });
+    await Promise.all(Array.from({ length: 51 }, (_, i) => me.queue("jobs").send(`job ${i}`)));
+    await inBoth(async (tab) => {
+      await tab.shows("#queue", "Ready51");
+      await tab.shows("#rows");
+      await tab.click("Refresh");
+      await tab.shows("#listing", "1 to 50", "job 0", "job 49");
+      await tab.click("Next");
+      await tab.shows("#listing", "51 to 52", "job 50", "scheduled");
+      await tab.shows("th", "Due");
+    });
+    assert.equal((await readJobs()).waiting, 52);
+  });
+
+  await t.test("the tail of a queue's name leads to the queue", () =>
+    inBoth(async (tab) => {
+      await tab.follow("jobs");
+      await tab.shows("#tail-notice", "not the queue of that name");
+      await tab.click("Stop");
+      await tab.click("Show the queue's messages");
+      await tab.shows("#rows", "job 0");
+    }),
+  );
+
+  await t.test("the search finds names as they are written", async () => {
+    for (const name of ["with space", "ünï.a", "v1\\.0"]) await me.queue(name).send("x");
+    await inBoth(async (tab) => {
+      await tab.click("Queues");
+      const searches = {
+        "with space": "with space",
+        ÜNÏ: "ünï.a",
+        "v1.0": "v1\\.0",
+        "ünï.#": "ünï.a",
+        "h%20s": "with space",
+      };
+      for (const [text, name] of Object.entries(searches)) {
+        await tab.enter("filter", text);
+        await tab.shows("#listing", "1 to 1 of 1", `queue:///${name}`);
+      }
+      await tab.click("queue:///with space");
+      await tab.shows("#queue", "queue:///with space", "Ready1");
+    });
+  });
+
+  await t.test("a client is shown and found by its name", async (t) => {
+    const unnamed = await open(t, node.url);
+    await inBoth(async (tab) => {
+      await tab.click("Connections");
+      for (const text of ["worker", me.address]) {
+        await tab.enter("filter", unnamed.address);
+        await tab.shows("#listing", "1 to 1 of 1", "(anonymous)", unnamed.url);
+        await tab.enter("filter", text);
+        await tab.shows("#listing", "1 to 1 of 1", "worker", me.url);
+        assert.doesNotMatch(await tab.text(), /anonymous/);
+      }
+    });
+  });
+
+  await t.test("Back returns to the same page of a list", async () => {
+    await Promise.all(Array.from({ length: 50 }, (_, i) => me.queue(`a.${i}`).send("x")));
+    await inBoth(async (tab) => {
+      await tab.page.evaluate(() => location.assign("#queues&sort=name"));
+      await tab.shows("#listing", "queue:///a.0");
+      await tab.click("Next");
+      await tab.click("queue:///with space");
+      await tab.page.evaluate(() => history.back());
+      await tab.shows("#listing", "51 to", "queue:///with space");
+    });
+  });
+
+  await t.test("names keep their words whole, also in large text", async (t) => {
+    const subscriber = await me.topic("notifications.international").subscribe(() => {}, { durable: "bookkeeping" });
+    await subscriber.close();
+    await me.topic("notifications.international").publish("x".repeat(100_000));
+    await me.queue("invoices.international").send("x", { delay: 3_600_000 });
+    await me.queue("invoices.international").send("x".repeat(100_000));
+    const page = await chromium.newPage({ viewport: { width: 1280, height: 720 } });
+    t.after(() => page.close());
+    await page.goto(urlOf(node, "/console/#queues=international"));
+    await new ConsoleTab(page).shows("td", "bookkeeping");
+    for (const size of ["16px", "18px", "24px", "32px"]) {
+      await page.evaluate((size) => document.documentElement.style.setProperty("font-size", size), size);
+      assert.deepEqual(await page.evaluate(brokenWords), [], size);
+      assert.ok(await page.$eval("#listing", (list) => list.scrollWidth <= list.clientWidth), size);
+    }
+  });
+
+  await t.test("a consumer shows how long it has held a message, and not that message's age", async (t) => {
+    await delay(Math.max(0, 3000 - (await readJobs()).oldestMs)); // the two must differ
+    const stuck = new Promise((resolve) => t.after(resolve));
+    const start = Date.now();
+    await me.queue("jobs").consume(() => stuck, { credit: 1 });
+    await inBoth(async (tab) => {
+      await tab.page.evaluate(() => location.assign("#queue=jobs"));
+      await tab.shows("#holders", "worker", "Held for");
+      await tab.shows("[data-heading='Held for']", " s");
+      const text = await tab.page.evaluate(() => document.querySelector("[data-heading='Held for']").textContent);
+      assert.ok(1000 * parseInt(text, 10) <= Date.now() - start + 100, text);
+    });
+  });
+});
+
+/** The words of the table, apart from IDs, that stand on two lines. */
+function brokenWords() {
+  const texts = document.createTreeWalker(document.getElementById("rows"), NodeFilter.SHOW_TEXT);
+  const broken = [];
+  for (let text = texts.nextNode(); text; text = texts.nextNode()) {
+    for (const { 0: word, index } of text.data.matchAll(/\w+/g)) {
+      const range = new Range();
+      range.setStart(text, index);
+      range.setEnd(text, index + word.length);
+      if (range.getClientRects().length > 1 && !text.parentElement.matches(".code")) broken.push(word);
+    }
+  }
+  return broken;
+}
 
 test("large numbers keep their digits, and other protocols' topics are understood", async (t) => {
   const node = await durableNode(t, ["--console", "--api"]);
