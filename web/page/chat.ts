@@ -56,7 +56,7 @@ export class Chat {
     status.append("sending…");
     try {
       if (chosen) status.replaceChildren(...(await this.#send(chosen, text)));
-      else status.replaceChildren(await joined.then(() => this.#broadcast(text)));
+      else status.replaceChildren(...(await joined.then(() => this.#broadcast(text))));
     } catch (error) {
       status.replaceChildren(make("span", "badge bad", "not delivered"), failure(error as HyrouteError));
     }
@@ -71,11 +71,24 @@ export class Chat {
     return [badge(path), `to ${to.name}, delivered in ${milliseconds(now() - at)}`];
   }
 
-  async #broadcast(text: string): Promise<string> {
+  async #broadcast(text: string): Promise<(Node | string)[]> {
     const { room, all } = this.#peers;
     if (!room) throw new Error("this page is in no room");
-    await room.broadcast({ text, at: now() });
-    return all.length === 0 ? "nobody else is here" : "to everyone";
+    // A room stops waiting for a member that is gone, so `settled` is a receipt only from those who stay.
+    const gone = new Set<Peer>();
+    const stop = room.on("change", () => {
+      const present = new Set(this.#peers.all);
+      for (const peer of all) if (!present.has(peer)) gone.add(peer);
+    });
+    await room
+      .broadcast({ text, at: now() })
+      .then(() => room.settled())
+      .finally(stop);
+    if (gone.size === 0) return [all.length === 0 ? "nobody else is here" : "to everyone"];
+    return [
+      make("span", "badge", "unconfirmed"),
+      `may not have reached ${[...gone].map(({ name }) => name).join(", ")}`,
+    ];
   }
 }
 

@@ -18,6 +18,7 @@ export class Clock {
   readonly #known: { trip: number; ahead: number }[] = [];
   #timer: ReturnType<typeof setTimeout> | undefined;
   #stopped = false;
+  #answeredAt = 0;
 
   constructor(me: Runtime, to: string) {
     this.#me = me;
@@ -32,9 +33,9 @@ export class Clock {
     return best?.ahead;
   }
 
-  /** The latest round trip. */
+  /** The latest round trip, unless the other side has stopped answering. */
   get trip(): number | undefined {
-    return this.#known.at(-1)?.trip;
+    return now() - this.#answeredAt < 3 * every ? this.#known.at(-1)?.trip : undefined;
   }
 
   stop(): void {
@@ -48,6 +49,7 @@ export class Clock {
       const { value } = await this.#me.request(this.#to, { clock: start });
       const end = now();
       if (typeof value?.clock === "number") {
+        this.#answeredAt = end;
         this.#known.push({ trip: end - start, ahead: value.clock - (start + end) / 2 });
         if (this.#known.length > samples) this.#known.shift();
       }

@@ -32,10 +32,11 @@ export function logConnections(me: Runtime, peers: Peers): void {
   });
 
   const nameOf = (runtime: string): string | undefined => peers.all.find((peer) => peer.runtime === runtime)?.name;
+  // Neither event says which side has restarted.
   me.on("gap", ({ peer }) => {
-    if (nameOf(peer)) log(`${nameOf(peer)} restarted; some of its earlier messages may be missing.`);
+    if (nameOf(peer)) log(`Messages from ${nameOf(peer)} may be missing, as after a reload of either page.`);
   });
   me.on("reset", ({ peer, doubt }) => {
-    if (nameOf(peer) && doubt > 0) log(`${nameOf(peer)} restarted; ${doubt} of your messages may not have arrived.`);
+    if (nameOf(peer) && doubt > 0) log(`${doubt} of your messages to ${nameOf(peer)} may not have arrived.`);
   });
 }

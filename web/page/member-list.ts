@@ -23,7 +23,7 @@ export function showMembers(peers: Peers): void {
         rows.set(peer, row);
         byId("members").append(row.element);
       }
-      rows.get(peer)!.show(peer);
+      rows.get(peer)!.show(peer, peers.connected);
     }
     setText(byId("count"), peers.room ? String(1 + peers.all.filter(({ inRoom }) => inRoom).length) : "");
   });
@@ -51,16 +51,23 @@ class Row {
     this.element.append(details);
   }
 
-  show(peer: Peer): void {
-    const { route, clock, offline } = peer;
-    const path = clock ? route?.path : "relay";
+  show(peer: Peer, connected: boolean): void {
+    const { clock, offline } = peer;
+    // Without the server, the runtime still names the relay, for which the messages wait.
+    const cutOff = !connected && !(clock && peer.route?.path === "direct");
+    const route = cutOff ? undefined : peer.route;
+    const path = clock || cutOff ? route?.path : "relay";
     drawAvatar(this.#avatar, peer);
     setText(this.#name, peer.name);
-    setText(this.#roundTrip, offline || clock?.trip === undefined ? "" : milliseconds(clock.trip));
+    setText(this.#roundTrip, offline || cutOff || clock?.trip === undefined ? "" : milliseconds(clock.trip));
     setText(this.#badge, offline ? "offline" : pathName(path) || "no route");
-    this.#badge.className = `badge ${offline ? "bad" : (path ?? "")}`;
+    this.#badge.className = `badge ${offline || cutOff ? "bad" : (path ?? "")}`;
 
-    const facts = [describePath(peer), !peer.inRoom && "Not in this room.", peer.user && `Logged in as ${peer.user}.`];
+    const facts = [
+      cutOff ? "Unreachable until the server is back." : describePath(peer),
+      !peer.inRoom && "Not in this room.",
+      peer.user && `Logged in as ${peer.user}.`,
+    ];
     setText(this.#path, facts.filter(Boolean).join(" "));
 
     const rows = route ? routingSteps(route) : [];

@@ -7,9 +7,8 @@ import type { Peers } from "./peers.ts";
 /** The sentence that sums up the paths, and the button that breaks the direct ones. */
 export function showPathControl(me: Runtime, peers: Peers, direct: DirectSwitch): void {
   const button = byId<HTMLButtonElement>("break");
-  let connected = false;
   const show = (): void => {
-    setText(byId("path"), summary(peers, direct, connected));
+    setText(byId("path"), summary(peers, direct));
     setText(button, direct.broken ? "Restore the direct path" : "Break the direct path");
     button.dataset.broken = String(direct.broken);
     button.disabled = !direct.RTCPeerConnection || (!direct.broken && peers.all.length === 0);
@@ -25,21 +24,17 @@ export function showPathControl(me: Runtime, peers: Peers, direct: DirectSwitch)
     show();
   };
   peers.addEventListener("change", show);
-  me.on("status", ({ kind, status }) => {
-    if (kind === "node") connected = status === "live";
-    show();
-  });
 }
 
-function summary({ all, chosen, room }: Peers, direct: DirectSwitch, connected: boolean): string {
+function summary({ all, chosen, room, connected }: Peers, direct: DirectSwitch): string {
   if (all.length === 0) return connected ? "Nobody else is here yet. Open a second tab." : "Waiting for the server.";
-  if (chosen?.offline) return "The peer is offline. Your messages are queued for up to 30 seconds.";
+  if (chosen?.offline) return "The peer is offline. Your messages fail unless it is back within 30 seconds.";
   const count = all.filter(({ route }) => route?.path === "direct").length;
   const share = count === all.length ? "everyone" : `${count} of ${all.length} peers`;
   if (!connected) {
     return count > 0
       ? `Messages go straight to ${share}, though the server is unreachable.`
-      : "The server is unreachable. Your messages are queued until it is back.";
+      : "The server is unreachable. Messages to everyone wait for it; private ones and files fail after 30 seconds.";
   }
   if (!direct.RTCPeerConnection) return "This browser has no WebRTC, so all messages use the relay.";
   if (direct.broken) return "You broke the direct path: messages use the relay until you restore it.";

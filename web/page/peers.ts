@@ -20,6 +20,8 @@ const refreshInterval = 1000;
 /** Tracks whom this page talks to, and the route to each. Emits `change`. */
 export class Peers extends EventTarget {
   room: Room | undefined;
+  /** Whether this page has the server, and thus the relay. */
+  connected = false;
   readonly #me: Runtime;
   readonly #known = new Map<string, Peer>();
   #chosen = "";
@@ -28,6 +30,10 @@ export class Peers extends EventTarget {
     super();
     this.#me = me;
     me.on("path", this.#refresh);
+    me.on("status", ({ kind, status }) => {
+      if (kind === "node") this.connected = status === "live";
+      this.#changed();
+    });
     me.on("presence", ({ peer: runtime, status }) => {
       for (const peer of this.all) if (peer.runtime === runtime) peer.offline = status !== "live";
       this.#changed();

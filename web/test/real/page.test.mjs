@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
+import { startRouter } from "../../../internal/testbed/router.mjs";
 import { browser } from "./chromium.mjs";
-import { collect, sharedNode } from "./clients.mjs";
+import { collect, open, sharedNode } from "./clients.mjs";
 import { loginConfig } from "./login-config.mjs";
 import { freePort, startNode } from "./message-node.mjs";
 
@@ -170,6 +171,8 @@ test("files are accepted, declined and withdrawn", async (t) => {
   await press(a, "Send again");
   await press(b, "Accept");
   await shows(b, "messages", "received");
+  await shows(b, "events", "may be missing");
+  assert.doesNotMatch(await b.textContent("#events"), /restarted/, "the other page has not");
 });
 
 test("a message without a receipt is not shown as delivered", async (t) => {
@@ -200,20 +203,49 @@ test("?to= talks to a program outside the room, and says when it is gone", async
   await shows(page, "messages", "invalid address");
 });
 
-test("?node= picks the node, and the page says when it is gone", async (t) => {
-  const own = await startNode(await freePort());
+test("?node= picks the node, and the page says what works while that restarts", async (t) => {
+  let own = await startNode(await freePort());
   t.after(() => own.stop());
   const [a, b] = await twoTabs(t, `?node=${own.url}`);
   await shows(b, "path", "straight to everyone");
   await own.stop();
   await shows(b, "path", "though the server is unreachable");
   await enter(b, "text", "without a server");
-  await shows(a, "messages", "without a server");
+  await shows(a, "messages", /without a server\s*direct/);
+  await shows(b, "messages", /without a server\s*to everyone/);
+  await shows(b, "members .badge", "direct");
+  own = await startNode(own.port);
+  for (const page of [a, b]) await shows(page, "path", "straight to everyone. If that fails");
+  await enter(b, "text", "after the restart");
+  await shows(a, "messages", /after the restart\s*direct/);
+  assert.doesNotMatch(await b.textContent("#events"), /to the relay|missing/);
+
+  await own.stop();
   await b.focus("#break");
   await b.keyboard.press("Enter");
-  await shows(b, "path", "Your messages are queued until it is back");
-  await b.keyboard.press("Enter");
-  await shows(b, "break", "Break the direct path");
+  await shows(b, "path", "private ones and files fail after 30 seconds");
+  await enter(b, "text", "held up");
+  await shows(b, "members .badge", "no route");
+  assert.equal(await b.textContent("#members .rtt"), "");
+  assert.match(await b.textContent("#messages"), /held up\s*sending…/);
+  own = await startNode(own.port);
+  await shows(b, "messages", /held up\s*to everyone/);
+  await shows(a, "messages", /held up\s*relay/);
+  await press(b, "Restore the direct path");
+  await shows(b, "members .badge", "direct");
+});
+
+test("a message to the room is not shown as delivered to a member that never got it", async (t) => {
+  const router = await startRouter(t, node.port);
+  const member = await open(t, `ws://${router.address}/ws`);
+  const room = await member.join("lost", { state: { name: "absent" } });
+  const page = await visit(await profile(t), "?room=lost");
+  await shows(page, "count", "2");
+  router.up = false;
+  router.cut();
+  await enter(page, "text", "hello");
+  await (await (await node.join(t)).join("lost")).remove(room.self.id);
+  await shows(page, "messages", /hello\s*unconfirmed\s*may not have reached absent/);
 });
 
 test("a page without https says so, and raises no alarm", async (t) => {
