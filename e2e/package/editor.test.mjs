@@ -132,6 +132,70 @@ test("the editor example", { ...long, timeout: 600_000 }, async (t) => {
     while (await page.evaluate(async () => JSON.stringify(await indexedDB.databases()).includes("fourth")));
   });
 
+  await t.test("lists a user once, and logs all of that user's tabs out", async (t) => {
+    await serve(t);
+    const context = await chromium.newContext();
+    const tabs = [];
+    for (const user of ["twice", "twice", "other"]) tabs.push(await logIn(t, user, { page: await context.newPage() }));
+    t.after(() => context.close());
+    const [a, b, other] = tabs;
+    await shows(b, "header li", "other");
+    assert.deepEqual((await b.locator("header li").allTextContents()).sort(), ["other", "twice"]);
+    for (const page of [a, b]) await shows(page, "[role=status]", /^Saved$/);
+    await a.getByRole("button", { name: "Log out" }).click();
+    await b.getByLabel("Your name").waitFor();
+    await other.locator("header li", { hasText: "twice" }).waitFor({ state: "detached" });
+    await shows(other, "[role=status]", /^Saved$/);
+  });
+
+  await t.test("says so when the browser has stopped keeping the edits", async (t) => {
+    const { prints } = await serve(t);
+    const page = await logIn(t, "cleared");
+    await shows(page, "[role=status]", /^Saved$/);
+    await prints(/The node has stopped/, "stop");
+    await page.evaluate(() => void indexedDB.deleteDatabase('["editor","cleared","welcome"]'));
+    await page.getByLabel("Document").press("x");
+    await page.getByLabel("Document").press("Backspace");
+    await shows(page, "[role=status]", "Offline, not kept");
+    await prints(/(?:)/, "start");
+    await shows(page, "[role=status]", /^Saved$/);
+  });
+
+  await t.test("stays locked on a first visit until the node has said who may write", async (t) => {
+    const { prints } = await serve(t);
+    await prints(/The node has stopped/, "stop");
+    const [viewer, writer] = [await logIn(t, "viewer-new"), await logIn(t, "writer-new")];
+    await viewer.reload();
+    for (const page of [viewer, writer]) {
+      await shows(page, "[role=status]", "Offline, not loaded yet");
+      assert.equal(await page.getByLabel("Document").getAttribute("contenteditable"), "false");
+    }
+    await prints(/(?:)/, "start");
+    await shows(writer, ".tiptap[contenteditable=true]", "Kept for later");
+    await shows(viewer, ".tiptap[contenteditable=false]", "Kept for later");
+    await viewer.reload();
+    await shows(viewer, "header li", "viewer-new");
+    assert.equal(await viewer.getByRole("status").textContent(), "Read only");
+  });
+
+  await t.test("names the offline edits of a user who may no longer write", async (t) => {
+    const { prints } = await serve(t);
+    const page = await logIn(t, "viewer-now");
+    await shows(page, ".tiptap", "Kept for later");
+    await shows(page, "[role=status]", "Read only");
+    await prints(/The node has stopped/, "stop");
+    // What a visit as a writer would have left.
+    await page.evaluate(() => localStorage.setItem("documents of viewer-now", '{"welcome":{"readOnly":false}}'));
+    await page.reload();
+    await page.locator("[contenteditable=true]").pressSequentially("mine");
+    await shows(page, "[role=status]", "Offline, kept in this browser");
+    await prints(/(?:)/, "start");
+    await shows(page, "[role=status]", "Read only, with edits that nobody else has");
+    await page.reload();
+    await shows(page, "header li", "viewer-now");
+    await shows(page, "[role=status]", "Read only, with edits that nobody else has");
+  });
+
   await t.test("locks for a read-only user and for a revoked login", async (t) => {
     const { prints } = await serve(t);
     const [viewer, writer] = [await logIn(t, "viewer"), await logIn(t, "fifth")];
@@ -141,6 +205,7 @@ test("the editor example", { ...long, timeout: 600_000 }, async (t) => {
     await prints(/Revoked: fifth/, "revoke fifth");
     await writer.reload();
     await shows(writer, "[role=alert]", "Your login was revoked");
+    assert.equal(await writer.getByRole("status").textContent(), "No access");
     await shows(writer, ".tiptap[contenteditable=false]", "Kept for later, offline");
   });
 

@@ -6,7 +6,8 @@ import { Doc } from "yjs";
 /** What was last known of a cached document. */
 interface Note {
   unsaved: boolean;
-  readOnly: boolean;
+  /** Undefined until the node has said it. */
+  readOnly?: boolean;
 }
 
 const databaseOf = (user: string, name: string): string => JSON.stringify(["editor", user, name]);
@@ -36,6 +37,8 @@ export interface Cached {
   readonly loaded: boolean;
   /** Whether it had the document when it was loaded. */
   readonly found?: boolean;
+  /** Whether it stores edits. The browser may refuse to, or another tab may have removed the database. */
+  readonly keeps?: boolean;
 }
 
 /** Makes a document that is kept in the cache, and tells whether it has been `loaded` from there. */
@@ -45,7 +48,12 @@ export function useCache(user: string, name: string): Cached | undefined {
     const cache = new IndexeddbPersistence(databaseOf(user, name), new Doc());
     setCached({ user, name, cache, loaded: false });
     void cache.whenSynced.then(() => {
-      setCached({ user, name, cache, loaded: true, found: cache.doc.store.clients.size > 0 });
+      setCached({ user, name, cache, loaded: true, found: cache.doc.store.clients.size > 0, keeps: true });
+      function giveUp(): void {
+        void cache.destroy(); // or each edit would throw
+        setCached((shown) => (shown?.cache === cache ? { ...shown, keeps: false } : shown));
+      }
+      for (const type of ["versionchange", "close", "abort"]) cache.db?.addEventListener(type, giveUp);
     });
     return () => void cache.destroy();
   }, [user, name]);

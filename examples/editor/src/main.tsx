@@ -1,8 +1,11 @@
-import { StrictMode, useState } from "react";
+import { StrictMode, useEffect, useEffectEvent, useState } from "react";
 import { createRoot } from "react-dom/client";
+import { clearCache } from "./cache";
 import { Page } from "./page";
 
 const documentName = new URLSearchParams(location.search).get("doc") || "welcome";
+// A user's tabs share the cache, so a logout ends them all.
+const logouts = new BroadcastChannel("logouts");
 
 function App() {
   const [user, setUser] = useState(sessionStorage.getItem("user") ?? "");
@@ -11,7 +14,21 @@ function App() {
     setUser(name);
   }
 
-  if (user) return <Page user={user} name={documentName} logOut={() => logIn("")} />;
+  function forget(): void {
+    clearCache(user);
+    logIn("");
+  }
+  function logOut(): void {
+    logouts.postMessage(user);
+    forget();
+  }
+  const loggedOut = useEffectEvent(({ data }: MessageEvent) => data === user && forget());
+  useEffect(() => {
+    logouts.addEventListener("message", loggedOut);
+    return () => logouts.removeEventListener("message", loggedOut);
+  }, []);
+
+  if (user) return <Page user={user} name={documentName} logOut={logOut} />;
   return (
     <form className="login" action={(form) => logIn(String(form.get("user")).trim())}>
       <h1>Shared editor</h1>

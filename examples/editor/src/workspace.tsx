@@ -2,7 +2,7 @@ import { useRoom, useRoomEvent, useRuntime } from "hyroute/react";
 import { useYjs } from "hyroute/yjs/react";
 import { useEffect, useState } from "react";
 import type { Doc } from "yjs";
-import { type Cached, clearCache, clearCached, note, notesOf } from "./cache";
+import { type Cached, clearCached, note, notesOf } from "./cache";
 import { colorOf, Editor, Preview } from "./editor";
 import { Files } from "./files";
 import { fetchToken } from "./token";
@@ -15,7 +15,7 @@ interface Props {
   logOut: () => void;
 }
 
-export default function Workspace({ copy: { user, name, cache, loaded, found }, preview, logOut }: Props) {
+export default function Workspace({ copy: { user, name, cache, loaded, found, keeps }, preview, logOut }: Props) {
   const [denied, setDenied] = useState(false);
   const token = (): Promise<string> => fetchToken(user, setDenied);
 
@@ -36,9 +36,11 @@ export default function Workspace({ copy: { user, name, cache, loaded, found }, 
   useEffect(() => {
     if (deleted) clearCached(user, name);
   }, [user, name, deleted]);
-  // Until the node has answered, what it said last time counts.
-  const readOnly = synced ? shared.readOnly : shared.readOnly || !!notesOf(user)[name]?.readOnly;
-  const unsaved = shared.hasUnsyncedChanges && !readOnly && !deleted;
+  // Until the node has answered, what it said last time counts. Before its first answer, nobody may type.
+  const last = notesOf(user)[name];
+  const readOnly = synced ? shared.readOnly : shared.readOnly || last?.readOnly;
+  // Loading the cache is a change too. It is an edit only for a user who may write, or could when it was made.
+  const unsaved = shared.hasUnsyncedChanges && !deleted && (readOnly === false || !!last?.unsaved);
   useEffect(() => {
     if (loaded && provider) note(user, name, { unsaved, readOnly });
   }, [user, name, loaded, provider, unsaved, readOnly]);
@@ -46,7 +48,6 @@ export default function Workspace({ copy: { user, name, cache, loaded, found }, 
   function leave(): void {
     const names = Object.entries(notesOf(user)).flatMap(([name, { unsaved }]) => (unsaved ? [name] : []));
     if (names.length > 0 && !confirm(`Edits to ${names.join(", ")} may not be saved. Log out and drop them?`)) return;
-    clearCache(user);
     logOut();
   }
 
@@ -59,9 +60,12 @@ export default function Workspace({ copy: { user, name, cache, loaded, found }, 
 
   function status(): string {
     if (deleted) return "Deleted";
-    if (readOnly) return "Read only";
-    if (connection.status !== "connected" || revoked) return unsaved ? "Offline, kept in this browser" : "Offline";
-    return !synced ? "Loading…" : saved ? "Saved" : "Saving…";
+    if (revoked) return "No access";
+    if (readOnly) return unsaved ? "Read only, with edits that nobody else has" : "Read only";
+    if (connection.status === "connected") return !synced ? "Loading…" : saved ? "Saved" : "Saving…";
+    if (readOnly === undefined) return "Offline, not loaded yet";
+    if (!unsaved) return "Offline";
+    return keeps ? "Offline, kept in this browser" : "Offline, not kept: leave this tab open";
   }
 
   return (
@@ -70,8 +74,8 @@ export default function Workspace({ copy: { user, name, cache, loaded, found }, 
         <h1>{name}</h1>
         <p role="status">{status()}</p>
         <ul aria-label="Members">
-          {members.map(({ id, user = "" }) => (
-            <li key={id} style={{ background: colorOf(user) }}>
+          {[...new Set(members.map(({ user = "" }) => user))].map((user) => (
+            <li key={user} style={{ background: colorOf(user) }}>
               {user}
             </li>
           ))}
@@ -89,7 +93,9 @@ export default function Workspace({ copy: { user, name, cache, loaded, found }, 
           </button>
         </p>
       )}
-      {!deleted && opened && provider && <Editor provider={provider} user={user} locked={readOnly || revoked} />}
+      {!deleted && opened && provider && (
+        <Editor provider={provider} user={user} locked={readOnly !== false || revoked} />
+      )}
       {!deleted && !opened && preview && <Preview doc={preview} />}
       {runtime && <Files runtime={runtime} others={others} />}
     </main>
