@@ -315,7 +315,7 @@ test("a growing queue comes first, and its page has its consumers and dead lette
 
 test("queues and clients, as an operator looks for them", async (t) => {
   const node = await durableNode(t, ["--console"]);
-  const me = await open(t, node.url, { name: "worker" });
+  const me = await open(t, node.url, { name: "worker", seed: new Uint8Array(32) });
   const inBoth = await visit(t, node);
   const readJobs = async () => (await fetch(urlOf(node, "/api/v1/queues/jobs"))).json();
 
