@@ -164,3 +164,20 @@ func TestCallsThatAPolicyBlocksSaySo(t *testing.T) {
 		host.WantError(t, err, host.Refused, "policy blocks")
 	})
 }
+
+func TestANameStandsForTheOwnDomain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node, ctx := serveInBubble(t, ""), t.Context()
+		owner, me := node.Connect(host.Options{}), node.Connect(host.Options{})
+		listenAt(t, owner, "files/*", func(m *host.Message) { m.Reply(m.To) })
+		host.Check(t, me.Send(ctx, "files/a", 1))
+		answer, err := me.Request(ctx, "files/b", 1)
+		host.Check(t, err)
+		explanation, err := me.Explain(ctx, "files/b")
+		host.Check(t, err)
+		if answer.Text() != filesAt+"/b" || explanation.By != "session" {
+			t.Errorf("answered %q, and explained %+v", answer.Text(), explanation)
+		}
+		host.WantError(t, me.Send(ctx, "", 1), host.BadAddress)
+	})
+}

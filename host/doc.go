@@ -3,7 +3,7 @@
 //
 //	me, err := host.Connect(ctx, "ws://localhost:8080/ws", host.Options{Name: "alice"})
 //	...
-//	err = me.Send(ctx, "hyperty://localhost/bob", "hello") // nil: bob's listener has it
+//	err = me.Send(ctx, "bob", "hello") // nil: bob's listener has it
 //	for message := range me.Messages(ctx) {
 //		fmt.Println(message.From, message.Text(), message.Path)
 //	}

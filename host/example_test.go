@@ -52,7 +52,7 @@ func Example() {
 		log.Fatal(err)
 	}
 	defer me.Close()
-	answer, err := me.Request(ctx, "hyperty://localhost/alice", "hello")
+	answer, err := me.Request(ctx, "alice", "hello")
 	if err != nil {
 		log.Fatal(err)
 	}

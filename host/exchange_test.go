@@ -90,8 +90,8 @@ func TestFailures(t *testing.T) {
 			_, err := alice.Post(d).Wait(ctx)
 			return err
 		}
-		wantError(t, post(Draft{To: "bob"}), BadAddress)
-		wantError(t, post(Draft{To: bob.Address(), From: "x"}), BadAddress)
+		wantError(t, post(Draft{To: "hyperty:/bob"}), BadAddress)
+		wantError(t, post(Draft{To: bob.Address(), From: "x y"}), BadAddress)
 		wantError(t, post(Draft{To: bob.Address(), From: bob.Address()}), UnknownSender)
 		wantError(t, post(Draft{To: bob.Address(), Type: "open"}), BadOption)
 		failsAfter(t, defaultDeadline, NotFound, alice, "hyperty://a.example/nobody")

@@ -43,7 +43,7 @@ func (s Steps) MarshalJSON() ([]byte, error) {
 // Explain returns the route that a message from the runtime's own address would take now. It sends nothing. If the
 // route depends on a node to which the runtime is still connecting, Explain waits for the outcome of that attempt.
 func (r *Runtime) Explain(ctx context.Context, to string) (Explanation, error) {
-	a, err := address.Parse(to)
+	a, err := r.address(to)
 	if err != nil {
 		return Explanation{}, &Error{Code: BadAddress, To: to, Err: err}
 	}

@@ -148,14 +148,20 @@ func (o *Options) checkDomain(domain string, u *url.URL) error {
 
 // readAddress parses a whole address, or a name that stands for hyperty://<domain>/<name>.
 func readAddress(text, domain string) (address.Address, error) {
-	if !strings.Contains(text, "://") {
-		text = "hyperty://" + domain + "/" + text
-	}
-	a, err := address.Parse(text)
+	a, err := address.Parse(wholeAddress(text, domain))
 	if err != nil {
 		return a, &Error{Code: BadAddress, Err: err}
 	}
 	return a, nil
+}
+
+// wholeAddress puts a name into a domain. One slash after a colon makes the text an address, so that a mistyped one is
+// not taken for a name.
+func wholeAddress(text, domain string) string {
+	if text == "" || strings.Contains(text, ":/") {
+		return text
+	}
+	return "hyperty://" + domain + "/" + text
 }
 
 func badOption(format string, arguments ...any) error {

@@ -50,7 +50,7 @@ type Runtime struct {
 	layers   *layers
 	alive    context.Context // cancelled when the loop has ended
 	lastID   atomic.Uint64
-	lastRead atomic.Pointer[address.Address]
+	lastRead atomic.Pointer[parsedAddress]
 	closing  atomic.Bool
 	done     chan struct{}
 	loop     *loop

@@ -26,7 +26,7 @@ const defaultDeadline = 30 * time.Second
 // A Draft is a message to send, with its options.
 type Draft struct {
 	From  string // one of this runtime's addresses; empty: Runtime.Address
-	To    string
+	To    string // an address, or a name in this runtime's domain
 	Value any // a string, a []byte, a CBOR, or anything that json.Marshal takes; it is copied at the call
 
 	// Type is the message type that plain JSON clients see: create, read, update, delete, subscribe, unsubscribe,
@@ -374,17 +374,24 @@ func (r *Runtime) write(d Draft, p *posted, kind func(*message.Content, *posted)
 // contentHead is the maximum size of the header that precedes the body in an encoded message.
 const contentHead = 2 + 8 + 8
 
-// address parses an address. The runtime's own address and the most recently parsed one are cached.
+// parsedAddress is the result of Runtime.address for a text. The loop corrects a domain that was guessed wrong.
+type parsedAddress struct {
+	text    string
+	address address.Address
+}
+
+// address parses an address, or a name in the runtime's domain. The runtime's own address and the most recently parsed
+// one are cached.
 func (r *Runtime) address(text string) (address.Address, error) {
 	if text == r.own.at().String() {
 		return r.own.at(), nil
 	}
-	if last := r.lastRead.Load(); last != nil && last.String() == text {
-		return *last, nil
+	if last := r.lastRead.Load(); last != nil && last.text == text {
+		return last.address, nil
 	}
-	a, err := address.Parse(text)
+	a, err := address.Parse(wholeAddress(text, r.Domain()))
 	if err == nil {
-		r.lastRead.Store(&a)
+		r.lastRead.Store(&parsedAddress{text, a})
 	}
 	return a, err
 }

@@ -335,7 +335,7 @@ func TestMistakes(t *testing.T) {
 		{[]string{"send", "hyperty://localhost/alice", "x", "--count", "3"}, exitUsage, "exactly one of"},
 		{[]string{"send", "hyperty://localhost/alice", "x", "--nonsense"}, exitUsage, "unknown flag: --nonsense"},
 		{[]string{"send", "hyperty://localhost/alice", "x", "--timeout", "0s"}, exitUsage, "greater than 0"},
-		{[]string{"send", "alice", "x", "--node", node}, exitFailed, "An address looks like"},
+		{[]string{"send", "a b", "x", "--node", node}, exitFailed, "An address looks like"},
 		{[]string{"send", "hyperty://localhost/bob", "x", "--node", node, "--timeout", "200ms"}, exitFailed, "the address is not registered"},
 		{[]string{"send", "hyperty://localhost/bob", "x", "--node", node, "--timeout", "2s"}, exitFailed, "hyperty://localhost/bob is not registered yet"},
 		{[]string{"explain", "hyperty://localhost/bob", "--node", closed, "--domain", "localhost", "--timeout", "200ms"}, exitFailed, "Start a node"},

@@ -46,9 +46,9 @@ func sendCommand() *cobra.Command {
 		Short: "Send a message or a file and report the outcome",
 		Long: "Send a message to an address. The exit code is 0 once the listener has received it.\n" +
 			"If TEXT is -, it is read from standard input.",
-		Example: "  hyroute send hyperty://localhost/alice \"good morning\"\n" +
-			"  hyroute send hyperty://localhost/alice --file video.mp4\n" +
-			"  hyroute send hyperty://localhost/alice --count 1000 --rate 500 --json",
+		Example: "  hyroute send alice \"good morning\"\n" +
+			"  hyroute send alice --file video.mp4\n" +
+			"  hyroute send alice --count 1000 --rate 500 --json",
 		Args: func(c *cobra.Command, args []string) error {
 			if len(s.files) > 0 {
 				return s.checkFileArgs(c, args)
@@ -165,8 +165,8 @@ func (s *sender) run(ctx context.Context, args []string) error {
 		}
 	})
 	switch to, invalid := address.Parse(args[0]); {
-	case invalid == nil && to.String() == r.Address():
-		err = fmt.Errorf("%s is this command's own address; choose another --from or --key", to)
+	case invalid == nil && to.String() == r.Address(), r.Address() == "hyperty://"+r.Domain()+"/"+args[0]:
+		err = fmt.Errorf("%s is this command's own address; choose another --from or --key", r.Address())
 	case isFile:
 		err = s.sendFile(ctx, r, args[0], file)
 	case s.count > 0:

@@ -18,14 +18,13 @@ export class Counter extends HyrouteObject {
 /**
  * Passes `POST /ask/NAME` to the page or program named `service-NAME`. The prefix keeps all other addresses private.
  * @param {Request} incoming
- * @param {{ HYROUTE_URL: string, HYROUTE_DOMAIN: string }} env
+ * @param {{ HYROUTE_URL: string }} env
  */
 async function gateway(incoming, env) {
   const name = /^\/ask\/([\w-]+)$/.exec(new URL(incoming.url).pathname)?.[1];
   if (!name || incoming.method !== "POST") return new Response("Try POST /ask/NAME\n", { status: 404 });
   try {
-    const to = `hyperty://${env.HYROUTE_DOMAIN}/service-${name}`;
-    const { value } = await request(env.HYROUTE_URL, to, await incoming.text(), { deadline: 10_000 });
+    const { value } = await request(env.HYROUTE_URL, `service-${name}`, await incoming.text(), { deadline: 10_000 });
     return Response.json(value);
   } catch ({ code, message }) {
     return Response.json({ code, message }, { status: code === "not-found" ? 404 : 502 });

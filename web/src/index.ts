@@ -6,7 +6,7 @@
  * import { connect } from "hyroute";
  * const me = await connect("wss://example.org/ws");
  * me.on("message", (message) => console.log(message.from, message.value));
- * await me.send("hyperty://example.org/bob", "hello");
+ * await me.send("bob", "hello");
  * ```
  *
  * @module

@@ -1,5 +1,5 @@
 import { markRaw } from "./base/frameworks.ts";
-import { canonical, domainOf } from "./base/address.ts";
+import { domainOf } from "./base/address.ts";
 import type { Client } from "./api/client.ts";
 import { DestinationHandles } from "./api/destination-handles.ts";
 import { restoredByApplication } from "./api/layers.ts";
@@ -105,8 +105,8 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
   }
 
   /**
-   * Sends a value as it is at the time of the call. Resolves when the receiver's listener has handled it. Rejects with
-   * a HyrouteError, whose `maybe` tells whether the message may have been delivered anyway.
+   * Sends a value, as it is at the time of the call, to an address or to a name in the own domain. Resolves when the
+   * receiver's listener has handled it. Rejects with a HyrouteError, whose `maybe` tells whether it may have arrived.
    */
   send<To extends AddressIn<App>>(to: To, value: ValueTo<App, To>, options?: SendOptions): Promise<Sent> {
     return this.#own.send(to, value, options);
@@ -131,7 +131,9 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
     if (typeof given !== "object") throw badOption("options", "an object such as { name, progress }", given);
     const options = { ...given };
     const metadata = encodeValue({ metadata: options.metadata });
-    return this.#client.layers.streams().send(to, source, options, metadata);
+    const { home } = this.#client.options;
+    const [from, remote] = [home.resolve(options.from ?? this.address), home.resolve(Object(to).address ?? to)];
+    return this.#client.layers.streams().send(remote, source, { ...options, from }, metadata);
   }
 
   /** Joins a room, which exists while it has members. Resolves when its member list is known (docs/rooms.md). */
@@ -176,7 +178,7 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
     const { wish } = options;
     const client = this.#client;
     const { home } = client.options;
-    const address = (): string => home.correct(canonical(to));
+    const address = (): string => home.resolve(to);
     const domain = (): string => (home.undecided(address()) ? home.domain : domainOf(address()));
     const ask = (): Promise<Explanation> => explain(client.queries.ask, client.bridge.carriers, this.address, address(), wish);
     const undecided = home.undecided(address());

@@ -1,4 +1,3 @@
-import { canonical } from "../base/address.ts";
 import { type Code, HyrouteError, type Warning } from "../base/errors.ts";
 import type { Event } from "../base/lines.ts";
 import { checkOptions } from "../base/option-names.ts";
@@ -56,8 +55,7 @@ export class EndpointTable {
   open(name: string, listener?: Listener, options?: ListenOptions): Inbox {
     checkOptions("register", options, listenOptions);
     const { home, push } = this.#options;
-    const isName = typeof name === "string" && !name.includes("://");
-    const address = home.correct(canonical(isName ? `hyperty://${home.domain}/${name}` : name));
+    const address = home.resolve(name);
     if (this.#inboxes.has(address))
       throw new HyrouteError("bad-address", `${address} is already registered in this runtime`);
     const inbox = new Inbox(address, this.#hooks);

@@ -21,7 +21,7 @@ import type { Message, Untyped } from "../base/message.ts";
  * const me = await connect<App>("localhost:8080");
  * const room = await me.join("lobby", { state: { name: "Alice" } });
  * await room.broadcast("hello");
- * const response = await me.request("hyperty://localhost/doubler", 21);
+ * const response = await me.request("doubler", 21);
  * console.log(response.value.toFixed());
  * ```
  */
@@ -189,9 +189,10 @@ export type Address<Name extends string> = Name extends `${string}://${string}` 
 /** The names that a key such as `files/*` covers. */
 type Below<Key> = Key extends `${infer Parent}/*` ? `${Parent}/${string}` : never;
 
-/** The addresses that the schema allows a message to be sent to. */
-export type AddressIn<App> =
-  "*" extends NameIn<App, "endpoints"> ? string : Address<NameIn<App, "endpoints"> | Below<NameIn<App, "endpoints">>>;
+type DeclaredNames<App> = NameIn<App, "endpoints"> | Below<NameIn<App, "endpoints">>;
+
+/** The names and addresses that the schema allows a message to be sent to. */
+export type AddressIn<App> = "*" extends NameIn<App, "endpoints"> ? string : DeclaredNames<App> | Address<DeclaredNames<App>>;
 
 /** The names and addresses that the schema allows to be registered. */
 export type EndpointName<App> = AddressIn<App> | NameIn<App, "endpoints">;

@@ -1,4 +1,3 @@
-import { canonical } from "../base/address.ts";
 import { aborted, deferred, inMicrotask, onAbort } from "../base/async.ts";
 import { after, now } from "../base/clock.ts";
 import { encodeHead, messageTypes } from "../base/content.ts";
@@ -83,7 +82,7 @@ export class Sender {
     let answer: Call | undefined;
     const result: Promise<T> = new Promise((resolve, reject) => {
       const { signal } = options;
-      const to = canonical(target);
+      const to = this.#home.resolve(target);
       if (this.#ended) throw this.#ended;
       if (signal?.aborted) throw aborted(`message to ${to}`, signal);
       if (this.#waiting.size + this.#outbox.early >= maxWaiting) throw rejection("too-many", to, false);

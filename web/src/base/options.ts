@@ -19,7 +19,7 @@ export type { Sent };
  *
  * const me = await connect("localhost:8080");
  * try {
- *   await me.send("hyperty://localhost/bob", { text: "hello" }, { deadline: 5000 });
+ *   await me.send("bob", { text: "hello" }, { deadline: 5000 });
  * } catch (error) {
  *   if (error instanceof HyrouteError) console.log(error.code, error.maybe ? "may have arrived" : "did not arrive");
  * }
@@ -50,7 +50,7 @@ export interface SendOptions {
  * import { connect } from "hyroute";
  *
  * const me = await connect("localhost:8080");
- * const response = await me.request("hyperty://localhost/render", "a page", {
+ * const response = await me.request("render", "a page", {
  *   timeout: 60_000,
  *   progress: ({ value }) => console.log("progress:", value),
  * });

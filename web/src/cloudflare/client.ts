@@ -40,7 +40,7 @@ export function send(
  *
  * export default {
  *   async fetch() {
- *     const response = await request("wss://example.org/ws", "hyperty://example.org/counter-1", 1);
+ *     const response = await request("wss://example.org/ws", "counter-1", 1);
  *     return Response.json(response.value);
  *   },
  * };

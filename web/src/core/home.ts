@@ -34,6 +34,13 @@ export class Home {
     this.#confirmation.resolve();
   }
 
+  /** Reads an address, or a name in this domain. Throws `bad-address`. */
+  resolve(text: string): string {
+    // One slash counts, so that a mistyped address is not taken for a name.
+    const isName = typeof text === "string" && text !== "" && !text.includes(":/");
+    return this.correct(canonical(isName ? `hyperty://${this.domain}/${text}` : text));
+  }
+
   /** Whether an address looks foreign now but may turn out to be in the node's real domain. */
   undecided(address: string): boolean {
     if (this.confirmed) return false;

@@ -26,7 +26,7 @@ export interface FileSource extends AsyncIterable<Uint8Array> {
  * import { fileSource } from "hyroute/node";
  *
  * const me = await connect("localhost:8080");
- * await me.sendStream("hyperty://localhost/bob", fileSource("video.mp4"));
+ * await me.sendStream("bob", fileSource("video.mp4"));
  * ```
  */
 export function fileSource(path: string): FileSource {

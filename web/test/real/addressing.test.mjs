@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { collect, open, sharedNode } from "./clients.mjs";
+import { freePort, startNode } from "./message-node.mjs";
 
 const node = sharedNode();
 const onlyAnn = {
@@ -128,4 +129,21 @@ test("a topic's named queue can be consumed as a queue", async (t) => {
   const items = collect();
   await me.queue("news::audit").consume(({ value }) => items.add(value));
   assert.deepEqual(await items, ["item"]);
+});
+
+test("a name stands for the own domain, also while that is a wrong guess", async (t) => {
+  const port = await freePort();
+  const me = await open(t, `ws://localhost:${port}/ws`);
+  const file = new Blob(["contents"]);
+  const calls = Promise.all([me.request("bob", 1), me.send("bob", 2), me.sendStream("bob", file)]);
+  const late = await startNode(port, "example.org");
+  t.after(() => late.stop());
+  const bob = await open(t, late.url, { name: "bob" });
+  const streamed = collect();
+  bob.on("message", (message) => message.wantsReply && message.reply(message.to));
+  bob.on("stream", async (stream) => streamed.add(await (await stream.blob()).text()));
+  assert.equal((await calls)[0].value, "hyperty://example.org/bob");
+  assert.deepEqual(await streamed, ["contents"]);
+  assert.equal((await me.explain("bob")).peer, bob.url);
+  for (const to of ["", "a b", "hyperty:/example.org/bob"]) await assert.rejects(me.send(to, 1), { code: "bad-address" });
 });

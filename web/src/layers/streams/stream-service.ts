@@ -1,4 +1,3 @@
-import { canonical } from "../../base/address.ts";
 import { fromUtf8, utf8 } from "../../base/bytes.ts";
 import { HyrouteError } from "../../base/errors.ts";
 import { writeJson } from "../../base/exact-json.ts";
@@ -14,7 +13,7 @@ import { Outgoing } from "./outgoing.ts";
 import { decodeOffer, decodePacket, isSize, Kind, maxBody, type Offer, type Packet } from "./packet.ts";
 import { ReceiveBuffer } from "./receive-buffer.ts";
 import { openSource, type Source } from "./source.ts";
-import type { IncomingStream, StreamOptions, StreamSent, StreamSource, StreamTarget } from "./types.ts";
+import type { IncomingStream, StreamOptions, StreamSent, StreamSource } from "./types.ts";
 
 const maxIncoming = 1024;
 // For all addresses of a runtime together.
@@ -61,12 +60,11 @@ export class StreamService implements Layer, Work {
   }
 
   /** `captured` is `{ metadata }` as it was at the call. */
-  send(to: StreamTarget, given: StreamSource, options: StreamOptions, captured: Body): Promise<StreamSent> {
+  send(remote: string, given: StreamSource, options: StreamOptions, captured: Body): Promise<StreamSent> {
     if (this.#ended) throw this.#ended;
     checkOptions("sendStream", options, streamOptions);
     checkObservers(options);
-    const local = canonical(options.from ?? this.#port.self().address);
-    const remote = canonical(Object(to).address ?? to);
+    const local = options.from ?? this.#port.self().address;
     const source = openSource(given);
     let offer = offerOf(source, options, captured);
     let body = utf8(writeJson(offer));

@@ -35,7 +35,7 @@ export interface AcceptOptions {
  * import { connect } from "hyroute";
  *
  * const me = await connect("localhost:8080");
- * await me.sendStream("hyperty://localhost/bob", new File(["hello"], "notes.txt"), {
+ * await me.sendStream("bob", new File(["hello"], "notes.txt"), {
  *   progress: ({ bytes, size }) => console.log(`${bytes} of ${size}`),
  * });
  * ```

@@ -8,6 +8,10 @@ same<typeof value, number>(true);
 me.request("hyperty://localhost/doubler", "21"); // TS2345
 me.send("hyperty://localhost/doubler", "21"); // TS2345
 
+const byName = await me.request("doubler", 21);
+same<typeof byName.value, number>(true);
+me.send("doubler", "21"); // TS2345
+
 declare const text: string;
 me.send(`hyperty://${text}/doubler`, "21"); // TS2345
 const file = await me.request(`hyperty://localhost/files/${text}`, "read");
@@ -53,6 +57,8 @@ type Closed = { endpoints: { doubler: { message: number } } };
 const closed = await connect<Closed>("localhost");
 closed.send("hyperty://localhost/doubler", 1);
 closed.send("hyperty://localhost/dubler", 1); // TS2345
+closed.send("doubler", 1);
+closed.send("dubler", 1); // TS2345
 closed.send(text, 1); // TS2345
 closed.register("dubler"); // TS2345
 connect<Closed, "dubler">("localhost"); // TS2344
