@@ -27,8 +27,8 @@ func (o *outbox) failBlocked() {
 	for _, msg := range o.requests {
 		p := o.posted.get(msg)
 		if p != nil && o.blocked[addressPair{p.event.From, p.event.To}] {
-			cause := fmt.Errorf("this runtime's policy blocks the response from %s", p.event.To)
-			o.abandon(p, &Error{Code: Refused, To: p.event.To.String(), Maybe: true, Err: cause})
+			cause := refusal{"policy", fmt.Errorf("this runtime's policy blocks the response from %s", p.event.To)}
+			o.abandon(p, &Error{Code: Refused, Reason: cause.reason, To: p.event.To.String(), Maybe: true, Err: cause})
 		}
 	}
 	clear(o.blocked)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/runtime/address"
+	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/runtime/message"
 	"github.com/hyroute/hyroute/stubs"
 )
@@ -22,6 +23,42 @@ func (r *Runtime) cause(code Code, to address.Address) error {
 		return nil
 	}
 	return fmt.Errorf("%w, %q; this runtime is connected to %q", ErrForeignDomain, domain, r.Domain())
+}
+
+// A refusal is the cause of a Refused error that the core has reported. Its reason is hidden from the layers, which take
+// a reason for an answer of the node's services.
+type refusal struct {
+	reason string
+	error
+}
+
+func (r refusal) Unwrap() error { return r.error }
+
+// refusalOf tells apart the causes for which the core has only the code Refused.
+func (o *outbox) refusalOf(p *posted) refusal {
+	foreign := o.runtime.cause(Refused, p.event.To)
+	switch {
+	case o.forbidden:
+		return refusal{"messaging-rules", errors.New("the node's rules (auth.messaging) forbid messages between these users")}
+	case foreign != nil && !o.loop.policy.hasNodeRules():
+		return refusal{"other-domain", foreign}
+	case p.path != "":
+		return refusal{"policy", errors.New("the receiver's policy blocks the message")}
+	}
+	return refusal{"policy", errors.New("this runtime's policy blocks the message")}
+}
+
+// forbid gives the core the node's notice that it forbids a frame. The notice gets a step of its own, which tells the
+// messages that it ends from those that a policy refuses.
+func (o *outbox) forbid(notice engine.Event) {
+	o.loop.steps()
+	if o.loop.phase == stopped {
+		return
+	}
+	o.forbidden = true
+	o.loop.tell(notice)
+	o.loop.step()
+	o.forbidden = false
 }
 
 // waitError returns the error of a call whose context ended. If the node is unreachable, the error says so.
@@ -48,8 +85,11 @@ func registrationError(at string, a stubs.Answered) *Error {
 // rejection returns the error for a rejected message. It adds the details that only the host knows to the core's code.
 func (o *outbox) rejection(p *posted, code Code, maybe bool) *Error {
 	r := o.runtime
-	e := &Error{Code: code, To: p.event.To.String(), Maybe: maybe, Err: r.cause(code, p.event.To)}
+	e := &Error{Code: code, To: p.event.To.String(), Maybe: maybe}
 	switch code {
+	case Refused:
+		cause := o.refusalOf(p)
+		e.Reason, e.Err = cause.reason, cause
 	case TooBig:
 		if p.event.Size <= 16<<20 {
 			e.Err = fmt.Errorf("it has %d bytes, more than the receiver or its node accepts", p.event.Size)

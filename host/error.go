@@ -81,7 +81,7 @@ type Error struct {
 	To     string   // the recipient's address, if any
 	Answer *Message // the response, if a request got a code of 400 or above
 	Err    error    // the cause, if any
-	Reason string   // the node's finer code for a queue, topic or name, such as "queue-full"
+	Reason string   // the specific cause, if the code has several, such as "queue-full"
 }
 
 // Error says what failed, why, and whether the message may have arrived.

@@ -15,6 +15,8 @@ import (
 // known) and released (the core no longer needs its content). A request is settled by its final response or by an
 // error. The loop owns the outbox.
 type outbox struct {
+	forbidden bool // see forbid
+
 	posted   sparseArray[posted]  // by message number
 	requests map[uint64]uint64    // message numbers by request ID
 	last     uint64               // the last message number assigned

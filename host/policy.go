@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 
 	"github.com/hyroute/hyroute/runtime/engine"
@@ -54,6 +55,12 @@ func (p *policyState) give(job uint64, rules string) engine.Event {
 		p.rules = rules
 	}
 	return &engine.PolicyGiven{Job: job, Rules: rules}
+}
+
+// hasNodeRules reports whether the policy decides which other domains may be used.
+func (p *policyState) hasNodeRules() bool {
+	var sections struct{ Node any }
+	return json.Unmarshal([]byte(p.rules), &sections) == nil && sections.Node != nil
 }
 
 // repeat passes the current policy to a core that has replaced the previous one.

@@ -157,7 +157,7 @@ func TestFeaturesOutlastFailedTokenFetches(t *testing.T) {
 		expect(t, got, "job")
 
 		// A token that the node refuses again and again is no passing error.
-		refused := withTokens(func(context.Context) (string, error) { return "nonsense", nil })
+		refused := withTokens(func(context.Context) (string, error) { return token(t, "alice", -time.Hour), nil })
 		ctx := host.TestContext(t)
 		_, err := refused.Join(ctx, "room", host.JoinOptions{})
 		host.WantError(t, err, host.Unauthorized)

@@ -27,7 +27,7 @@ const defaultDeadline = 30 * time.Second
 type Draft struct {
 	From  string // one of this runtime's addresses; empty: Runtime.Address
 	To    string // an address, or a name in this runtime's domain
-	Value any // a string, a []byte, a CBOR, or anything that json.Marshal takes; it is copied at the call
+	Value any    // a string, a []byte, a CBOR, or anything that json.Marshal takes; it is copied at the call
 
 	// Type is the message type that plain JSON clients see: create, read, update, delete, subscribe, unsubscribe,
 	// forward, execute or event. Other receivers need none.

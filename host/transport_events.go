@@ -7,6 +7,7 @@ import (
 	"github.com/hyroute/hyroute/internal/icecheck"
 	"github.com/hyroute/hyroute/p2p"
 	"github.com/hyroute/hyroute/runtime/engine"
+	"github.com/hyroute/hyroute/runtime/frame"
 	"github.com/hyroute/hyroute/stubs"
 )
 
@@ -93,7 +94,12 @@ func (t *transports) handle(in stubInput) {
 		t.nodes[in.stub].runtimes[e.Handle] = e.Runtime.String()
 		t.loop.tell(&engine.HandleNamed{Stub: in.stub, Handle: e.Handle, Runtime: e.Runtime})
 	case stubs.Noticed:
-		t.loop.tell(&engine.NoticeReceived{Stub: in.stub, Handle: e.Handle, Reason: uint64(e.Reason), Head: e.Head})
+		notice := &engine.NoticeReceived{Stub: in.stub, Handle: e.Handle, Reason: uint64(e.Reason), Head: e.Head}
+		if e.Reason == frame.NoticeForbidden {
+			t.loop.outbox.forbid(notice)
+		} else {
+			t.loop.tell(notice)
+		}
 	case stubs.Answered:
 		t.answered(e)
 	case stubs.Notified:

@@ -71,6 +71,9 @@ func (o *Owner) identifyBy(claim string) error {
 	return nil
 }
 
+// IsJWT reports whether a text has the form of a JWT.
+func IsJWT(text string) bool { return claimsOf(text) != nil }
+
 // claimsOf returns the claims of a JWT, or nil for any other text.
 func claimsOf(token string) (claims map[string]any) {
 	parts := strings.Split(token, ".")

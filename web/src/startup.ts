@@ -202,6 +202,7 @@ class Startup {
       connectionsPerPeer: this.#options.connectionsPerPeer ?? maxConnectionsPerPeer,
       decide,
       readyTimeout,
+      nodes: this.#nodes,
       privacy: this.#privacy,
       first: this.#first,
       emitter: this.#emitter,

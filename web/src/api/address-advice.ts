@@ -1,4 +1,4 @@
-import { isPublishAddress, nameOf } from "../base/address.ts";
+import { domainOf, isPublishAddress, nameOf } from "../base/address.ts";
 import { inMicrotask } from "../base/async.ts";
 import { HyrouteError, type Warning } from "../base/errors.ts";
 import type { Home } from "../core/home.ts";
@@ -13,10 +13,13 @@ const mqttSpelling = /^(?![\w-]+:\/\/|\$\w+\.).*(?:\/|(?:^|\.)\+(?:\.|$))/;
 export class AddressAdvice {
   readonly #home: Home;
   readonly #warn: (warning: Warning) => void;
+  readonly #mayUse: (domain: string) => boolean;
   readonly #warned = new Set<string>();
   #warnedOfSpelling = false;
 
-  constructor(home: Home, warn: (warning: Warning) => void) {
+  /** `mayUse` tells the other domains that the options or the policy's rules may allow. */
+  constructor(home: Home, warn: (warning: Warning) => void, mayUse: (domain: string) => boolean) {
+    this.#mayUse = mayUse;
     this.#home = home;
     this.#warn = warn;
   }
@@ -26,6 +29,18 @@ export class AddressAdvice {
     if (!call || id === undefined || path === "local" || !isPublishAddress(to)) return undefined;
     if (call.type && call.type !== "event") return undefined;
     return new HyrouteError("unsupported-address", `${to} is a publish address, so its listeners cannot respond`);
+  }
+
+  /** The core has one code for all refusals. `byNode` says that the node has just turned a frame away. */
+  explainRefusal({ to, path }: Posted, byNode: boolean, maybe: boolean): HyrouteError {
+    const error = (reason: string, text: string): HyrouteError =>
+      new HyrouteError("refused", `message to ${to}: ${text}`, { reason, maybe });
+    if (byNode)
+      return error("messaging-rules", "the node's rules (auth.messaging) forbid messages between these users");
+    const [domain, own] = [domainOf(to), this.#home.domain];
+    if (domain !== own && !to.startsWith("global:") && !this.#mayUse(domain))
+      return error("other-domain", `it is not in ${own} or a domain of the nodes option; a name alone means ${own}`);
+    return error("policy", `refused by ${path ? "the receiver's" : "this runtime's"} policy`);
   }
 
   /** Examines a topic's short name. It warns only once, because a program may have a topic for each device. */

@@ -8,7 +8,6 @@ const texts: Partial<Record<string, string>> = {
   "no-listener": "the receiver is not listening at this address",
   "not-found": "this address is not registered",
   "not-bound": "the receiver cannot verify that this runtime owns the sending address; await ready for the cause",
-  "refused": "refused by a policy or the node, or the domain is not in the nodes option",
   "no-message-node": "no connection to the node",
   "no-such-runtime": "the receiver is not connected",
   "no-answer": "the receiver or the registry did not answer in time",

@@ -76,7 +76,7 @@ export class HyrouteError extends Error {
   /** True if the message may have been delivered anyway. If false, it is safe to send it again. */
   readonly maybe: boolean;
 
-  /** For queues, topics, rooms and streams: the specific cause, such as `queue-full` or `forbidden`. */
+  /** The specific cause, if the code has several, such as `queue-full` or `forbidden`. */
   readonly reason?: string | undefined;
 
   constructor(code: Code, text: string, options: { maybe?: boolean; cause?: unknown; reason?: string } = {}) {

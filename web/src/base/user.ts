@@ -69,7 +69,8 @@ export class User {
   }
 }
 
-function claimsOf(token: unknown): Claims | undefined {
+/** Undefined for a text that is no JWT. */
+export function claimsOf(token: unknown): Claims | undefined {
   try {
     const binary = atob((token as string).split(".")[1]!.replaceAll("-", "+").replaceAll("_", "/"));
     const claims: unknown = JSON.parse(fromUtf8(Uint8Array.from(binary, (c) => c.charCodeAt(0)))!);

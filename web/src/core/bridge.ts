@@ -1,10 +1,12 @@
 import { isPublishAddress, readAddress } from "../base/address.ts";
+import { inMicrotask } from "../base/async.ts";
 import type { Bytes } from "../base/bytes.ts";
 import { HyrouteError, rejection } from "../base/errors.ts";
 import { Held, type Source } from "../base/held.ts";
 import type { Effect, Event, Path } from "../base/lines.ts";
 import type { Decide } from "../base/policy.ts";
 import { type CarrierEffect, type CarrierOptions, Carriers } from "../transport/carriers.ts";
+import { reasons } from "../transport/relay.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { CoreEvents } from "./events.ts";
 import { contentOf, JsonMessages, refusalOf } from "./json-messages.ts";
@@ -26,7 +28,11 @@ export interface BridgeOptions extends Omit<CarrierOptions, "push" | "received" 
   queries: Queries;
   emitter: { emit<Name extends keyof CoreEvents>(name: Name, event: CoreEvents[Name]): void };
   decide: Decide | undefined;
-  advice: { checkPublication(posted: Posted): HyrouteError | undefined; checkBlocked(from: string): void };
+  advice: {
+    checkPublication(posted: Posted): HyrouteError | undefined;
+    checkBlocked(from: string): void;
+    explainRefusal(posted: Posted, byNode: boolean, maybe: boolean): HyrouteError;
+  };
   /** The core refused to register an address. */
   refused(address: string, reason: string): void;
 }
@@ -43,6 +49,8 @@ export class Bridge implements Performer {
   readonly #counters: Counted[] = [];
   #batch!: Batch;
   #closed = false;
+  // The next step has the node's notice that it forbids a frame.
+  #forbidden = false;
   #warnedOfOldPeer = false;
 
   constructor(options: BridgeOptions) {
@@ -79,6 +87,7 @@ export class Bridge implements Performer {
     this.#batch = batch;
     if (typeof effects === "string") for (const effect of decodeEffects(effects)) this.other(effect);
     else unpack(effects, names, this);
+    this.#forbidden = false;
     this.#options.loop.done();
     this.#dispatcher.flush();
     this.#outbox.failBlocked();
@@ -148,7 +157,7 @@ export class Bridge implements Performer {
   }
 
   other(effect: Effect): unknown {
-    const { queries, decide, refused } = this.#options;
+    const { queries, decide, refused, advice } = this.#options;
     switch (effect.verb) {
       case "deliver":
         return this.#deliverLine(effect);
@@ -156,11 +165,15 @@ export class Bridge implements Performer {
         return this.#discard(effect.json, effect.reason);
       case "routed":
         if (effect.reason !== "blocked") return undefined;
-        this.#options.advice.checkBlocked(effect.from);
+        advice.checkBlocked(effect.from);
         return this.#outbox.noteBlocked(effect.from, effect.to);
       case "forward":
         return this.#sendJson(effect.msg, effect.stub);
       case "settle":
+        if (effect.reason === "refused")
+          return this.#outbox.refuse(effect.msg, (posted) =>
+            advice.explainRefusal(posted, this.#forbidden, effect.maybe),
+          );
         return this.#outbox.settle(effect.msg, effect.outcome, effect.reason, effect.maybe);
       case "give-up-answer":
         return this.#outbox.settle(effect.msg, "rejected", "no-answer", true);
@@ -213,7 +226,18 @@ export class Bridge implements Performer {
         emitter.emit("status", { kind: "peer", peer, status, reason, ...(failure && { failure }) });
       }
     }
-    loop.push(event, payload);
+    if (event.verb === "notice-received" && event.reason === reasons.forbidden) inMicrotask(() => this.#forbid(event));
+    else loop.push(event, payload);
+  }
+
+  // The notice gets a step of its own, which tells the messages that it ends from those that a policy refuses.
+  #forbid(notice: Event): void {
+    const { loop } = this.#options;
+    if (this.#closed) return;
+    loop.flush();
+    this.#forbidden = true;
+    loop.push(notice);
+    loop.flush();
   }
 
   #emit<Name extends keyof CoreEvents>(name: Name, event: CoreEvents[Name]): void {

@@ -184,6 +184,12 @@ export class Outbox {
     this.fail(posted, deadlock || rejection(reason, posted.to, maybe, this.#nodeOf(posted.to)));
   }
 
+  /** As settle, for a message that was refused. */
+  refuse(msg: number, explain: (posted: Posted) => HyrouteError): void {
+    const posted = this.#posted.get(msg);
+    if (posted && !posted.settled) this.fail(posted, explain(posted));
+  }
+
   release(msg: number): void {
     const posted = this.#posted.get(msg);
     if (!posted) return;
@@ -251,7 +257,7 @@ export class Outbox {
       const posted = this.#posted.get(msg);
       if (!posted || !this.#blocked.has(`${posted.from} ${posted.to}`)) continue;
       const text = `request to ${posted.to}: this runtime's policy blocks the response from ${posted.to} (it may still have been delivered)`;
-      this.cancel(posted, new HyrouteError("refused", text, { maybe: true }));
+      this.cancel(posted, new HyrouteError("refused", text, { maybe: true, reason: "policy" }));
     }
     this.#blocked.clear();
   }

@@ -1,12 +1,15 @@
 import { startTimer, type Timer, waitAtMost } from "../base/async.ts";
 import { HyrouteError, messageOf, type Warning } from "../base/errors.ts";
 import { answerCode, answerText, type Json, readUser } from "../base/json.ts";
-import { User } from "../base/user.ts";
+import { claimsOf, User } from "../base/user.ts";
 
 const minRefreshDelay = 250;
 const maxRetryDelay = 30_000;
 const renewalLimit = 10_000;
 const firstTokenLimit = 5000;
+// As in an HTTP header, and within the node's limit. A node without logins takes any word.
+const tokenSyntax = /^[\w.~+/=-]{1,16384}$/;
+const notJwt = "its result is no JWT, and may be an error page";
 
 /** A login token, or a function that returns a current one. */
 export type Token = string | (() => string | Promise<string>);
@@ -68,12 +71,18 @@ export class Login {
       const token = await source(...fresh);
       if (typeof token !== "string" || !token.trim())
         throw new TypeError(`expected a non-empty string, got ${typeof token}`);
+      if (!tokenSyntax.test(token.trim())) throw new TypeError(notJwt);
       this.owner.check(token);
       return token.trim();
     } catch (cause) {
-      const text = `the token function failed: ${messageOf(cause)}`;
-      throw new HyrouteError("unauthorized", text, { cause, reason: "no-token" });
+      throw noToken(cause);
     }
+  }
+
+  /** The error for a refused login. A text that is no JWT says nothing about the user, but that the function failed. */
+  explain(refusal: HyrouteError, token: string | undefined): HyrouteError {
+    const failed = refusal.code === "unauthorized" && this.renewable && !claimsOf(token);
+    return failed ? noToken(new TypeError(notJwt)) : refusal;
   }
 
   /** Gives the node a fresh token, which may carry a newly granted permission. */
@@ -138,4 +147,9 @@ export class Login {
   #release(): void {
     for (const resolve of this.#waiting.splice(0)) resolve();
   }
+}
+
+function noToken(cause: unknown): HyrouteError {
+  const text = `the token function failed: ${messageOf(cause)}`;
+  return new HyrouteError("unauthorized", text, { cause, reason: "no-token" });
 }

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { freeAddress, Node } from "../../../internal/testbed/launcher.mjs";
 import { collect, open } from "./clients.mjs";
+import { loginConfig, sign } from "./login-config.mjs";
 import { stage } from "./stage.mjs";
 
 const secret = randomUUID();
@@ -150,4 +151,24 @@ test("a room closes when a token that cannot be renewed expires", async (t) => {
   const { error } = await new Promise((resolve) => room.on("close", resolve));
   assert.equal(error.code, "unauthorized");
   await assert.rejects(room.broadcast("late"), { code: "unauthorized" });
+});
+
+test("each refusal names its own cause", async (t) => {
+  const config = loginConfig(t, { messaging: [{ to: { user: "backend" } }] });
+  const own = new Node(["--no-web", "--listen", await freeAddress(), "--config", config]);
+  t.after(() => own.stop());
+  await own.start();
+  const as = (sub, policy) => open(t, own.url, { token: sign({ sub }), policy, warning() {} });
+  const closed = { message: { rules: [{ decision: false }] } };
+  const [ann, bob, backend] = await Promise.all([as("ann"), as("bob"), as("backend", closed)]);
+  await Promise.all([ann.ready, bob.ready, backend.ready]);
+  const fails = (call, reason, message) => assert.rejects(call, { code: "refused", reason, message });
+  for (let round = 0; round < 2; round++)
+    await Promise.all([
+      fails(ann.send("hyperty://example.org/bob", 1), "other-domain", /not in localhost/),
+      fails(ann.request(bob.address, 1), "messaging-rules", /auth\.messaging/),
+      fails(ann.sendStream(bob.address, new Blob(["file"])), "messaging-rules", /auth\.messaging/),
+      fails(ann.send(backend.address, 1), "policy", /the receiver's policy/),
+      fails(backend.send(ann.address, 1), "policy", /this runtime's policy/),
+    ]);
 });

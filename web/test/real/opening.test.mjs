@@ -276,7 +276,11 @@ test("calls that a refused login has failed do not follow a later one", async (t
   watched.on("join", ({ state }) => joined.push(state));
   await near.queue("jobs").send("job");
   let calls = 0;
-  const far = await connect(node.url, { module, direct: false, token: () => (++calls <= 2 ? "not.a.token" : token()) });
+  const far = await connect(node.url, {
+    module,
+    direct: false,
+    token: () => (++calls <= 2 ? `${token()}AAAA` : token()),
+  });
   t.after(() => Promise.all([near.close(), far.close()]).then(() => node.kill()));
   const loggedIn = new Promise((resolve) => far.on("status", ({ status }) => status === "live" && resolve()));
   await Promise.all([

@@ -252,11 +252,11 @@ test("a join outlasts a token function that fails, and names it at the deadline"
 });
 
 test("calls outlast one stale token, and fail when the node keeps refusing, unless they persist", async (t) => {
-  const tokens = ["stale"];
+  const tokens = [mint("ann", writer, -600)];
   const lucky = await open(t, node.url, { token: () => tokens.pop() ?? mint("ann", writer) });
   assert.equal((await lucky.join("stale")).status, "joined");
 
-  let token = "wrong";
+  let token = mint("bea", writer, -600);
   const me = await open(t, node.url, { token: () => token });
   const persisting = me.join("refused", { persist: true });
   const queue = me.queue("jobs");
@@ -268,9 +268,9 @@ test("calls outlast one stale token, and fail when the node keeps refusing, unle
   assert.equal((await persisting).status, "joined");
 });
 
-test("a room outlasts one refused token and closes after two, and a Yjs provider then joins again", async (t) => {
-  let [invalid, socket] = [0];
-  const token = () => (invalid-- > 0 ? "invalid" : mint("eve", writer));
+test("a room outlasts error pages and one refused token, closes after two, and a Yjs provider joins again", async (t) => {
+  let [invalid, failure, socket] = [0];
+  const token = () => (invalid-- > 0 ? failure : mint("eve", writer));
   class WebSocket extends Ws {
     constructor(...parameters) {
       super(...parameters);
@@ -282,15 +282,17 @@ test("a room outlasts one refused token and closes after two, and a Yjs provider
   const provider = new HyrouteProvider(me, randomUUID(), new Y.Doc());
   t.after(provider.destroy);
   await provider.whenSynced;
-  const refuse = (count) => {
-    invalid = count;
+  const refuse = (count, text = mint("eve", writer, -600)) => {
+    [invalid, failure] = [count, text];
     socket.terminate();
   };
 
-  refuse(1);
-  await until(room, "change", () => room.status === "reconnecting");
-  await until(room, "change", () => room.status !== "reconnecting");
-  assert.equal(room.status, "joined");
+  for (const [count, text] of [[1], [2, "<html>502 Bad Gateway</html>"], [2, "Unavailable"]]) {
+    refuse(count, text);
+    await until(room, "change", () => room.status === "reconnecting");
+    await until(room, "change", () => room.status !== "reconnecting");
+    assert.deepEqual([room.status, invalid], ["joined", -1]);
+  }
 
   refuse(Infinity);
   const [{ error }, reported] = await Promise.all([next(room, "close"), next(provider, "error")]);
