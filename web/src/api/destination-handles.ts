@@ -54,6 +54,7 @@ const consumeOptions: OptionNames<ConsumeOptions> = {
   concurrency: true,
   selector: true,
   observe: false,
+  missed: false,
 };
 const browseOptions: OptionNames<BrowseOptions> = { selector: true };
 

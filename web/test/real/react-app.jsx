@@ -2,8 +2,9 @@
 import Chat from "example:chat";
 import Files from "example:files";
 import History from "example:history";
+import Scoreboard from "example:scoreboard";
 import Votes from "example:votes";
-import { useRoom, useRoomEvent, useRuntime } from "hyroute/react";
+import { useRoom, useRoomEvent, useRuntime, useTopic } from "hyroute/react";
 import { useYjs } from "hyroute/yjs/react";
 import { StrictMode, useEffect, useState, version } from "react";
 import { flushSync } from "react-dom";
@@ -36,6 +37,12 @@ function Restless({ url, name, padding = "" }) {
 function Hosted({ url, name }) {
   const { complete, host } = useRoom(useRuntime(url).runtime, name, { state: "page" });
   return <p>{`complete=${complete} host=${host?.state}`}</p>;
+}
+
+function Current({ url, options, name }) {
+  const { value, status, error } = useTopic(useRuntime(url, options).runtime, name);
+  if (value && (!value.startsWith(name) || options.token === globalThis.stranger)) seen.staleRenders++;
+  return <p>{`${status} ${value} ${error?.reason}`}</p>;
 }
 
 function Editor({ url, name, options }) {
@@ -108,6 +115,7 @@ function Examples({ url, name, to }) {
       <Files runtime={runtime} to={to} onFile={async (file) => setReceived(`${file.name}: ${await file.text()}`)} />
       <Votes runtime={runtime} />
       <History room={room} />
+      <Scoreboard runtime={runtime} />
       <p>{received}</p>
     </>
   );
@@ -119,6 +127,8 @@ globalThis.reactVersion = version;
 globalThis.seen = seen;
 globalThis.renders = 0;
 globalThis.render = (component, { key, ...props } = {}) => {
-  const Component = { Probe, Restless, Hosted, Editor, StoredEditor, LateEditor, SwitchingEditor, Examples }[component];
+  const Component = { Probe, Current, Restless, Hosted, Editor, StoredEditor, LateEditor, SwitchingEditor, Examples }[
+    component
+  ];
   flushSync(() => root.render(<StrictMode>{Component && <Component key={key} {...props} />}</StrictMode>));
 };

@@ -19,6 +19,7 @@ import { browser } from "./chromium.mjs";
 import { open } from "./clients.mjs";
 import { examples } from "./doc-examples.mjs";
 import { durableNode } from "./durable-node.mjs";
+import { loginConfig, sign } from "./login-config.mjs";
 import { freePort, startNode } from "./message-node.mjs";
 import { serve } from "./serve.mjs";
 import { files } from "./stage.mjs";
@@ -30,13 +31,13 @@ after(() => Promise.all([chromium.close(), node.stop(), server.close()]));
 async function bundle() {
   const resolveDir = fileURLToPath(new URL(".", import.meta.url));
   const blocks = examples("react.md", "jsx", node.port);
-  const [chat, files, history] = ["Chat", "Files", "History"].map((name) =>
+  const [chat, files, history, scoreboard] = ["Chat", "Files", "History", "Scoreboard"].map((name) =>
     blocks.find((block) => block.includes(`function ${name}(`)),
   );
   // REACT_MODULES is a node_modules folder with another release of React.
   const modules = process.env.REACT_MODULES;
   const alias = modules ? { react: join(modules, "react"), "react-dom": join(modules, "react-dom") } : {};
-  const sources = { chat, files, history, votes: examples("yjs.md", "jsx", node.port)[0] };
+  const sources = { chat, files, history, scoreboard, votes: examples("yjs.md", "jsx", node.port)[0] };
   const setup = (build) => {
     build.onResolve({ filter: /^example:/ }, ({ path }) => ({ path: path.split(":")[1], namespace: "docs" }));
     build.onLoad({ filter: /./, namespace: "docs" }, ({ path }) => ({
@@ -353,6 +354,9 @@ test("the examples in docs/react.md and docs/yjs.md", async (t) => {
   await b.getByText(": stored").getByRole("button", { name: "Erase" }).click();
   await b.getByText(": stored").waitFor({ state: "detached" });
 
+  await (await open(t, node.url)).topic("score").publish({ home: 2, away: 1 }, { retain: true });
+  await a.shows("2 : 1");
+
   for (const page of [a, b]) await page.getByText("Votes").click();
   for (const page of [a, b]) await page.shows("Votes: 2");
 
@@ -372,4 +376,38 @@ test("useRoom follows whether the list is complete, and the host", async (t) => 
   await page.shows("complete=true host=page");
   await own.stop();
   await page.shows("complete=false host=undefined");
+});
+
+test("useTopic has the current value of its own name and user, also after a restart", async (t) => {
+  const [page, own] = [await app(t), await durableNode(t, ["--config", loginConfig(t)])];
+  const token = sign({ sub: "ann", rights: [{ pattern: "#", send: true, consume: true, createAddress: true }] });
+  const stranger = sign({ sub: "eve" });
+  await page.evaluate((token) => Object.assign(globalThis, { stranger: token }).length, stranger);
+  const backend = await open(t, own.url, { token });
+  const publish = (name, value) => backend.topic(name).publish(value, { retain: true });
+  const show = (name, token) => page.render("Current", { url: own.url, name, options: { token } });
+
+  await publish("a", "a1");
+  await show("a", token);
+  await page.shows("subscribed a1 undefined");
+  await publish("a", "a2");
+  await page.shows("subscribed a2 undefined");
+  await show("b", token);
+  await page.shows("subscribed undefined undefined");
+  await publish("a", "a3");
+  await show("a", token);
+  await page.shows("subscribed a3 undefined");
+  await own.kill();
+  await own.start();
+  await publish("a", "a4");
+  await page.shows("subscribed a4 undefined");
+  await show("a", stranger);
+  await page.shows("failed undefined forbidden");
+  await show("a", token);
+  await page.shows("subscribed a4 undefined");
+  await publish("a", "");
+  await page.shows("subscribed undefined undefined");
+  await show(null, token);
+  await page.shows("idle undefined undefined");
+  assert.equal(await page.evaluate(() => seen.staleRenders), 0);
 });

@@ -1,9 +1,10 @@
-import { useEffect, useRef, useState } from "react";
+import { useEffect, useState } from "react";
 import type { NameIn, ValidSchema } from "../../api/schema.ts";
 import type { Untyped } from "../../base/message.ts";
 import { type ConnectOptions, connect, HyrouteError, type Runtime } from "../../index.ts";
 import { useLatest } from "./use-latest.ts";
 import { useResource } from "./use-resource.ts";
+import { useRetry } from "./use-retry.ts";
 
 /** The options of `connect`. Unmounting takes the place of `signal`. */
 export type UseRuntimeOptions = Omit<ConnectOptions, "signal">;
@@ -20,8 +21,6 @@ export interface UseRuntimeResult<App = Untyped, Own = Untyped> {
 
 const callbacks = ["token", "freshToken", "decide", "warning", "trace"] as const;
 const recheckInterval = 1000;
-const firstRetry = 250;
-const longestRetry = 30_000;
 
 // A new runtime waits for this, so that it can take over the name and the stored key of the one it replaces.
 let closing: Promise<unknown> = Promise.resolve();
@@ -68,20 +67,6 @@ export function useRuntime<App extends ValidSchema<App> = Untyped, Own extends N
   const result = current?.result ?? { runtime, error, status: error ? "failed" : url ? "connecting" : "idle" };
   useRetry(error?.code === "module" || !!current?.stopped, result.status === "connected", reopen);
   return result;
-}
-
-/** Calls `retry` while `failed`, after pauses that grow until it has `worked`. */
-function useRetry(failed: boolean, worked: boolean, retry: () => void): void {
-  const pause = useRef(firstRetry);
-  useEffect(() => {
-    if (worked) pause.current = firstRetry;
-    if (!failed) return;
-    const timer = setTimeout(() => {
-      pause.current = Math.min(2 * pause.current, longestRetry);
-      retry();
-    }, pause.current);
-    return () => clearTimeout(timer);
-  }, [failed, worked, retry]);
 }
 
 function withLatestCallbacks(options: UseRuntimeOptions, latest: { current: UseRuntimeOptions }): ConnectOptions {

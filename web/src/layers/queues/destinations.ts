@@ -75,6 +75,8 @@ export interface ConsumeOptions {
   selector?: string;
   /** Asks for a subscription that the topic's publishers do not notice, for the console. @internal */
   observe?: true;
+  /** Is called in place of the warning `missed`. @internal */
+  missed?: () => void;
 }
 
 /** Options of `BrowsableQueue.browse`. */

@@ -4,14 +4,13 @@ import type { Port } from "../port.ts";
 export class Losses {
   /** The revision in the latest answer. */
   answered: number | undefined;
-  readonly #port: Port;
-  readonly #topic: string;
+  readonly #report: () => void;
   #marked = 0;
   #due = false;
 
-  constructor(port: Port, topic: string) {
-    this.#port = port;
-    this.#topic = topic;
+  constructor(port: Port, topic: string, missed?: () => void) {
+    const text = `a subscriber of ${topic} may have missed messages`;
+    this.#report = missed ?? (() => port.warn({ code: "missed", topic, text }));
   }
 
   /** The first answer is news only with `missed`. */
@@ -32,8 +31,7 @@ export class Losses {
   warn(): void {
     if (!this.#due) return;
     this.#due = false;
-    const topic = this.#topic;
-    this.#port.warn({ code: "missed", topic, text: `a subscriber of ${topic} may have missed messages` });
+    this.#report();
   }
 
   #note(revision: number): void {

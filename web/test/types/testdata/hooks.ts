@@ -1,5 +1,5 @@
 import type { Room } from "hyroute";
-import { useRoom, useRoomEvent, useRuntime, useRuntimeEvent } from "hyroute/react";
+import { useRoom, useRoomEvent, useRuntime, useRuntimeEvent, useTopic } from "hyroute/react";
 import { HyrouteProvider } from "hyroute/yjs";
 import { useYjs } from "hyroute/yjs/react";
 import { same } from "./same";
@@ -29,3 +29,9 @@ useRoom(doubler, "loby"); // TS2345
 // The room of a document needs no declaration.
 const { doc } = useYjs(runtime, "notes");
 new HyrouteProvider(runtime!, "notes", doc);
+
+const price = useTopic(runtime, id ? `prices.${id}` : null).value;
+same<typeof price, number | undefined>(true);
+const news = useTopic(runtime, "news").value;
+same<typeof news, string | undefined>(true);
+useTopic(runtime, "nws"); // TS2345
