@@ -10,6 +10,7 @@ import { warnIfUnknown } from "./base/unknown-names.ts";
 import type { User } from "./base/user.ts";
 import { encodeValue } from "./base/value.ts";
 import type { JoinOptions, Room } from "./layers/rooms/types.ts";
+import type { LogChanges } from "./layers/rooms/stored/types.ts";
 import type { BrowsableQueue, Topic } from "./layers/queues/destinations.ts";
 import { Endpoint } from "./api/endpoint.ts";
 import { HyrouteError } from "./base/errors.ts";
@@ -70,6 +71,11 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
   /** @internal */
   get _user(): User {
     return this.#client.options.first.stub.login.owner;
+  }
+
+  /** For hyroute/react. @internal */
+  _detachedLog(room: string, secret: string | undefined): LogChanges {
+    return this.#client.layers.rooms().detachedLog(room, secret);
   }
 
   /** Resolves when others can reach `address`, or rejects with the cause. See `Endpoint.ready`. */

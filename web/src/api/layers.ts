@@ -4,7 +4,7 @@ import type { Layer, Port, Work } from "../layers/port.ts";
 import { DestinationService } from "../layers/queues/destination-service.ts";
 import { isControlRequest } from "../layers/queues/requests.ts";
 import { Rooms } from "../layers/rooms/room.ts";
-import { restoredAppends } from "../layers/rooms/stored/restored.ts";
+import { restoreChanges } from "../layers/rooms/stored/restored.ts";
 import { packetCode } from "../layers/rooms/wire.ts";
 import { controlCode } from "../layers/streams/packet.ts";
 import { type StreamHandler, StreamService } from "../layers/streams/stream-service.ts";
@@ -17,18 +17,10 @@ export function isLayerTraffic({ from, to }: { from: string; to: string }): bool
   return /^runtime:\/\/[^/]+\/[^/]+\/rooms\//.test(from) || to.endsWith("/destinations/rooms");
 }
 
-/** What the application has sent or appended, of the messages that the previous run has left. */
+/** What the application has sent, appended or erased, of the messages that the previous run has left. */
 export function restoredByApplication(port: Port, saved: readonly Restored[] = []): Restored[] {
-  const appends = restoredAppends(saved.filter(isLayerTraffic));
-  receiveAnswers(port, appends);
-  return [...saved.filter((message) => !isLayerTraffic(message) && !isControlRequest(message)), ...appends];
-}
-
-/** Opens the addresses of the previous run's logs until their answers have come, which would otherwise be refused. */
-function receiveAnswers(port: Port, appends: readonly Restored[]): void {
-  const settled = Promise.allSettled(appends.map(({ outcome }) => outcome));
-  for (const address of new Set(appends.map(({ from }) => from)))
-    if (address.startsWith(port.self().runtime)) void settled.then(port.open(address).close);
+  const changes = restoreChanges(port, saved.filter(isLayerTraffic));
+  return [...saved.filter((message) => !isLayerTraffic(message) && !isControlRequest(message)), ...changes];
 }
 
 /** The layers of a runtime. Each is created on first use, so that closing waits for no other. */

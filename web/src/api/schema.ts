@@ -192,7 +192,8 @@ type Below<Key> = Key extends `${infer Parent}/*` ? `${Parent}/${string}` : neve
 type DeclaredNames<App> = NameIn<App, "endpoints"> | Below<NameIn<App, "endpoints">>;
 
 /** The names and addresses that the schema allows a message to be sent to. */
-export type AddressIn<App> = "*" extends NameIn<App, "endpoints"> ? string : DeclaredNames<App> | Address<DeclaredNames<App>>;
+export type AddressIn<App> =
+  "*" extends NameIn<App, "endpoints"> ? string : DeclaredNames<App> | Address<DeclaredNames<App>>;
 
 /** The names and addresses that the schema allows to be registered. */
 export type EndpointName<App> = AddressIn<App> | NameIn<App, "endpoints">;

@@ -24,6 +24,10 @@ export interface Restored {
   readonly to: string;
   /** Set for an entry that a page has appended to this room's log. With a secret, its `value` is undefined. */
   readonly room?: string;
+  /** The ID of that entry. */
+  readonly id?: string;
+  /** Set for the erasure of an entry from a room's log. It has no `value`. */
+  readonly erases?: { readonly room: string; readonly id: string };
   /** Undefined for a request that was delivered and still waits for its answer. */
   readonly value: unknown;
   /** Settles as the `send` or `request` would have. It is never an unhandled rejection. */

@@ -145,5 +145,6 @@ test("a name stands for the own domain, also while that is a wrong guess", async
   assert.equal((await calls)[0].value, "hyperty://example.org/bob");
   assert.deepEqual(await streamed, ["contents"]);
   assert.equal((await me.explain("bob")).peer, bob.url);
-  for (const to of ["", "a b", "hyperty:/example.org/bob"]) await assert.rejects(me.send(to, 1), { code: "bad-address" });
+  for (const to of ["", "a b", "hyperty:/example.org/bob"])
+    await assert.rejects(me.send(to, 1), { code: "bad-address" });
 });

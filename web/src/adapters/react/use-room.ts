@@ -1,4 +1,4 @@
-import { useCallback, useEffect, useRef, useState, useSyncExternalStore } from "react";
+import { useCallback, useEffect, useMemo, useRef, useState, useSyncExternalStore } from "react";
 import type { NameIn, RoomEntry, RoomState, RoomValue } from "../../api/schema.ts";
 import type { Untyped } from "../../base/message.ts";
 import { badOption } from "../../base/options.ts";
@@ -26,7 +26,19 @@ export interface UseRoomResult<State, Value = Untyped, Entry = Untyped> {
   readonly status: "idle" | "joining" | "failed" | Room["status"];
   /** Why joining failed, the room closed, or the latest state was refused. */
   readonly error: HyrouteError | undefined;
+  /** @internal */
+  readonly _target?: RoomTarget | undefined;
 }
+
+/** What `useRoom` joins. @internal */
+export interface RoomTarget {
+  readonly runtime: Runtime;
+  readonly name: string;
+  readonly secret: string | undefined;
+}
+
+/** Of the rooms that `useRoom` has joined. @internal */
+export const targets = new WeakMap<Room, RoomTarget>();
 
 interface RoomError {
   room: unknown;
@@ -62,17 +74,21 @@ export function useRoom<State>(
   name: string | null | undefined,
   options: UseRoomOptions<State> = {},
 ): UseRoomResult<State> {
-  const { state } = options;
+  const { state, secret } = options;
+  const target = useMemo(() => (runtime && name ? { runtime, name, secret } : undefined), [runtime, name, secret]);
   const json = jsonOf(state);
   // The JSON of the latest state that was passed on.
   const passed = useRef(json);
   const joined = useResource(
     runtime && name ? runtime : undefined,
     JSON.stringify([name, options.directLimit, options.secret, options.timeout]),
-    (runtime, signal) => {
+    async (runtime, signal) => {
       if (typeof runtime.join !== "function") throw badOption("runtime", "useRuntime(url).runtime", runtime);
       passed.current = json;
-      return runtime.join(name!, { ...options, persist: (options.deadline ?? Infinity) === Infinity, signal });
+      const persist = (options.deadline ?? Infinity) === Infinity;
+      const room = await runtime.join(name!, { ...options, persist, signal });
+      targets.set(room, target!);
+      return room;
     },
     (room) => room.leave(),
   );
@@ -106,7 +122,7 @@ export function useRoom<State>(
     if (json === undefined) return;
     room.setState(state as State).catch((error) => passed.current === json && setRefused({ room, error }));
   });
-  return result;
+  return { ...result, _target: target };
 }
 
 // A value that JSON cannot hold is left for the room to refuse, with the cause.

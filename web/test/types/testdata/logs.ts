@@ -23,3 +23,7 @@ for await (const item of plain.read()) if (item.type !== "gap" && item.type !== 
 const { entries, append } = useRoomLog(useRoom(useRuntime<App>("localhost").runtime, "chat").room);
 same<typeof entries, readonly RoomLogEntry<Chat>[]>(true);
 append("hello"); // TS2345
+
+const view = useRoomLog(useRoom(useRuntime<App>("localhost").runtime, "chat"));
+for (const { value } of [...view.pending, ...view.failed]) same<typeof value, Chat | undefined>(true);
+view.append("hello"); // TS2345
