@@ -1,4 +1,5 @@
 // Uses a copy of examples/chat in Chromium, as its README describes. Only the ports are changed.
+// web/test/real/chat.test.mjs tests its pending lines, muting and direct messages.
 // SCREENSHOT=FILE saves the picture for that README.
 import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
@@ -72,7 +73,7 @@ test("the chat example", { ...long, timeout: 600_000 }, async (t) => {
   }
 
   async function post(user, text) {
-    const { token } = await (await fetch(`http://localhost:${port}/token?user=${user}`, { method: "POST" })).json();
+    const token = await (await fetch(`http://localhost:${port}/token?name=${user}`, { method: "POST" })).text();
     const headers = { Authorization: `Bearer ${token}`, "Content-Type": "application/json" };
     const request = { method: "POST", headers, body: JSON.stringify({ text }) };
     let status = 429; // the example has a rate limit
@@ -116,7 +117,7 @@ test("the chat example", { ...long, timeout: 600_000 }, async (t) => {
     await edit(ann, "helo", "hello");
     await edit(ann, "a mistake", "still a mistake");
     await shows(ben, "still a mistake");
-    assert.equal(await line(ben, "hello").getByRole("button").count(), 0);
+    assert.equal(await line(ben, "hello").locator(".actions").count(), 0);
     await press(ann, "still a mistake", "Delete");
     await line(ben, "still a mistake").waitFor({ state: "detached" });
     await ann.reload();
@@ -152,7 +153,7 @@ test("the chat example", { ...long, timeout: 600_000 }, async (t) => {
 
   await t.test("on a phone, shows the buttons of a tapped line, and asks before it deletes", async () => {
     const phone = await logIn("Ann", { hasTouch: true, isMobile: true, viewport: { width: 390, height: 700 } });
-    const buttons = phone.getByRole("log").getByRole("button");
+    const buttons = phone.locator(".actions").getByRole("button");
     await shows(phone, "hello");
     assert.equal(await buttons.count(), 0);
     await line(phone, "hello").tap();

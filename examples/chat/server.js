@@ -1,29 +1,12 @@
-// Starts a hyroute node, and Vite with a login route that stands for yours. The chat needs no other server code.
+// Starts a hyroute node, and Vite with the routes that stand for your backend.
 import { randomBytes } from "node:crypto";
 import { createInterface } from "node:readline";
 import { startNode } from "hyroute-server";
-import { SignJWT } from "jose";
 import { createServer } from "vite";
+import { createRoutes } from "./routes.js";
 
 const { PORT = "5173", NODE_PORT = "8080" } = process.env;
 const secret = randomBytes(32).toString("hex");
-
-/** @type {import("vite").Connect.SimpleHandleFunction} */
-async function login(request, response) {
-  // This believes any name. Your backend takes the user from its session, and knows who moderates.
-  const user = new URL(request.url ?? "", "http://localhost").searchParams.get("user");
-  if (!user) return void response.writeHead(400).end("the user is missing");
-  const moderator = user.toLowerCase().startsWith("mod");
-  const token = await new SignJWT({
-    rights: [{ pattern: "rooms.chat.#", send: true, consume: true, manage: moderator }],
-  })
-    .setProtectedHeader({ alg: "HS256" })
-    .setSubject(user)
-    .setIssuedAt()
-    .setExpirationTime("10m")
-    .sign(Buffer.from(secret));
-  response.end(JSON.stringify({ token, moderator }));
-}
 
 const node = await startNode({
   config: "node.yaml",
@@ -34,10 +17,15 @@ const node = await startNode({
   log: console.log,
 });
 
+/** @param {import("vite").ViteDevServer} server */
+function configureServer(server) {
+  for (const [path, route] of Object.entries(createRoutes(secret, node.httpUrl))) server.middlewares.use(path, route);
+}
+
 process.env.VITE_NODE = `localhost:${NODE_PORT}`;
 const vite = await createServer({
   server: { port: Number(PORT), strictPort: true, watch: { ignored: ["**/data/**"] } },
-  plugins: [{ name: "login", configureServer: (server) => void server.middlewares.use("/token", login) }],
+  plugins: [{ name: "routes", configureServer }],
 });
 await vite.listen();
 
@@ -48,6 +36,6 @@ createInterface({ input: process.stdin }).on("line", (line) => {
 });
 
 console.log(`
-Open http://localhost:${PORT} in two tabs. A name that begins with "mod" may delete any line.
+Open http://localhost:${PORT} in two tabs. A name that begins with "mod" may delete any line, and mute others.
 Type kill or start here to take the node down and back.
 `);

@@ -1,98 +1,117 @@
+import { escapeName } from "hyroute";
 import { useRoom, useRoomLog, useRuntime } from "hyroute/react";
 import { useMemo, useState } from "react";
-import { Avatar } from "./avatar";
-import { Composer } from "./composer";
-import { History } from "./history";
-import { LineView } from "./line";
-import { type App, type Line, linesOf } from "./lines";
-import { usePending } from "./pending";
+import { fetchToken, setMuted } from "./backend";
+import { Conversation } from "./conversation";
+import { type App, linesOf, partnerOf } from "./lines";
+import { Badges, People, personOf } from "./people";
+import { useUnread } from "./unread";
 
 const names = new Intl.ListFormat("en");
+const inboxOf = (user: string) => `inbox.${escapeName(user)}` as const;
 
-export function Chat({ user, channel, logOut }: { user: string; channel: string; logOut: () => void }) {
-  const [moderator, setModerator] = useState(false);
-  async function token(): Promise<string> {
-    const response = await fetch(`/token?${new URLSearchParams({ user })}`, { method: "POST" });
-    if (!response.ok) throw new Error(await response.text());
-    const login = await response.json();
-    setModerator(login.moderator); // only for the buttons: the node checks the token
-    return login.token;
-  }
-
+export function Chat({ name, channel, logOut }: { name: string; channel: string; logOut: () => void }) {
+  const user = name.toLowerCase();
   const [typing, setTyping] = useState(false);
-  const connection = useRuntime<App>(import.meta.env.VITE_NODE, { token, keep: true });
-  const { room, members, ...presence } = useRoom(connection.runtime, `chat.${channel}`, { state: { typing } });
-  const log = useRoomLog(room);
-  const lines = useMemo(() => linesOf(log.entries), [log.entries]);
+  const connection = useRuntime<App>(import.meta.env.VITE_NODE, { token: () => fetchToken(name), keep: true });
+  const { runtime } = connection;
+  const membership = useRoom(runtime, `chat.${channel}`, { state: { typing } });
+  const log = useRoomLog(membership);
+  const ownInbox = useRoom(runtime, inboxOf(user));
+  const inbox = useRoomLog(ownInbox);
 
-  // Each tab is a member, so a user may be listed several times.
-  const usersOf = (some: typeof members): string[] => [...new Set(some.flatMap((member) => member.user ?? []))].sort();
-  const online = usersOf(members);
-  const typists = usersOf(members.filter((member) => member.state?.typing && member.user !== user));
+  // The user whose direct messages are shown in place of the channel.
+  const [partner, setPartner] = useState<string>();
+  const open = (other: string) => setPartner(other === user ? undefined : other);
+  const unread = useUnread(user, inbox.entries, partner);
+  const lines = useMemo(
+    () => linesOf(partner ? inbox.entries.filter((entry) => partnerOf(entry, user) === partner) : log.entries),
+    [partner, user, inbox.entries, log.entries],
+  );
+
+  // Each tab is a member, so a user may be among them several times.
+  const { members } = membership;
+  const person = (id: string) => personOf(id, members);
+  const peopleOf = (users: (string | undefined)[]) => [...new Set(users.flatMap((id) => id || []))].sort().map(person);
+  const typists = peopleOf(members.map((member) => (member.state?.typing && member.user !== user ? member.user : "")));
+  const [me, other] = [person(user), partner ? person(partner) : undefined];
 
   const [refusal, setRefusal] = useState<Error>();
-  const { pending, track } = usePending(connection.runtime?.restored, `chat.${channel}`, setRefusal);
-  function attempt(action: Promise<unknown>): Promise<boolean> {
+  function attempt(action: Promise<unknown>): void {
     setRefusal(undefined);
-    const fail = (error: Error): boolean => {
-      setRefusal(error);
-      return false;
-    };
-    return action.then(() => true, fail);
+    action.catch(setRefusal);
   }
-  // An edit has the line's text too. The line goes first, so that nobody sees an earlier text again.
-  const remove = (line: Line) => attempt(Promise.all([line.id, ...line.edits].map(log.erase)));
+  // The line goes to the other's inbox, and a copy to one's own.
+  function sendDirect(to: string, text: string): Promise<string> {
+    attempt(runtime!.append(inboxOf(to), { text }));
+    return inbox.append({ text, to });
+  }
+  function leave(): void {
+    const unsent = log.pending.length + inbox.pending.length > 0;
+    if (!unsent || confirm("Your last changes have not been sent. Log out and lose them?")) logOut();
+  }
 
   // The status shows that the node is away.
-  const errors = [refusal, log.error, presence.error, connection.error];
+  const errors = [refusal, log.error, inbox.error, membership.error, ownInbox.error, connection.error];
   const problem = errors.find((error) => error && !("code" in error && error.code === "no-message-node"));
-  const connected = presence.status === "joined" && connection.status === "connected";
+  const connected = membership.status === "joined" && connection.status === "connected";
+  const common = { lines, me, person, open, problem, onError: setRefusal, ready: !!runtime };
 
   return (
     <div className="chat">
       <header>
-        <h1># {channel}</h1>
+        <h1>{other ? `@ ${other.name}` : `# ${channel}`}</h1>
         <p role="status" className={connected ? "connected" : ""}>
-          {connected ? "Connected" : room ? "Reconnecting…" : "Connecting…"}
+          {connected ? "Connected" : membership.room ? "Reconnecting…" : "Connecting…"}
         </p>
-        <span>{moderator ? `${user} (moderator)` : user}</span>
-        <button type="button" onClick={logOut}>
+        <span className="me">
+          {name} <Badges person={me} />
+        </span>
+        <button type="button" onClick={leave}>
           Log out
         </button>
       </header>
-      <main>
-        <History log={log} onError={setRefusal}>
-          {lines.map((line, i) => (
-            <LineView
-              key={line.id}
-              line={line}
-              previous={lines[i - 1]}
-              edit={line.user === user ? (text) => attempt(log.append({ text, edits: line.id })) : undefined}
-              remove={line.user === user || moderator ? () => remove(line) : undefined}
-            />
-          ))}
-          {pending.map(({ key, text }) => (
-            <li key={key} className="pending">
-              <span>{text}</span> <small>(sending…)</small>
-            </li>
-          ))}
-        </History>
-        {problem && <p role="alert">{problem.message}</p>}
-        <p className="typing">
-          {typists.length > 0 && `${names.format(typists)} ${typists.length > 1 ? "are" : "is"} typing…`}
-        </p>
-        <Composer disabled={!room} send={(text) => attempt(track(text, log.append({ text })))} onTyping={setTyping} />
-      </main>
+      {other ? (
+        <Conversation
+          key={other.user}
+          {...common}
+          log={inbox}
+          pending={inbox.pending.filter(({ value }) => value?.to === other.user)}
+          send={(text) => sendDirect(other.user, text)}
+        >
+          <nav>
+            <button type="button" onClick={() => setPartner(undefined)}>
+              Back to # {channel}
+            </button>
+            {me.moderator && other.online && !other.moderator && (
+              <button type="button" onClick={() => attempt(setMuted(name, other.user, !other.muted))}>
+                {other.muted ? "Unmute" : "Mute"}
+              </button>
+            )}
+          </nav>
+        </Conversation>
+      ) : (
+        <Conversation
+          {...common}
+          log={log}
+          pending={log.pending}
+          send={(text) => log.append({ text })}
+          editable
+          onTyping={setTyping}
+          note={
+            typists.length > 0 &&
+            `${names.format(typists.map(({ name }) => name))} ${typists.length > 1 ? "are" : "is"} typing…`
+          }
+        />
+      )}
       <aside>
-        <h2>Online · {online.length}</h2>
-        <ul aria-label="Online">
-          {online.map((name) => (
-            <li key={name}>
-              <Avatar user={name} />
-              <span className="name">{name}</span>
-            </li>
-          ))}
-        </ul>
+        <People title="Online" people={peopleOf(members.map((member) => member.user))} open={open} />
+        <People
+          title="Direct messages"
+          people={peopleOf(inbox.entries.map((entry) => partnerOf(entry, user)))}
+          unread={unread}
+          open={open}
+        />
       </aside>
     </div>
   );

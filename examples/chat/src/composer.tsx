@@ -2,9 +2,8 @@ import { useEffect, useState } from "react";
 
 interface Props {
   disabled: boolean;
-  /** Resolves with false if the line was refused. */
-  send: (text: string) => Promise<boolean>;
-  onTyping: (typing: boolean) => void;
+  send: (text: string) => Promise<unknown>;
+  onTyping: ((typing: boolean) => void) | undefined;
 }
 
 const typingTime = 5000;
@@ -13,18 +12,20 @@ export function Composer({ disabled, send, onTyping }: Props) {
   const [draft, setDraft] = useState("");
 
   useEffect(() => {
-    onTyping(draft !== "");
+    if (!onTyping || draft === "") return;
+    onTyping(true);
     const timer = setTimeout(() => onTyping(false), typingTime);
-    return () => clearTimeout(timer);
+    return () => {
+      clearTimeout(timer);
+      onTyping(false);
+    };
   }, [draft, onTyping]);
 
-  // While the node is away, `send` waits.
-  async function submit(): Promise<void> {
+  function submit(): void {
     const text = draft.trim();
     if (!text) return;
     setDraft("");
-    const stored = await send(text);
-    if (!stored) setDraft((current) => current || text);
+    send(text).catch(() => setDraft((current) => current || text));
   }
 
   return (
@@ -32,7 +33,7 @@ export function Composer({ disabled, send, onTyping }: Props) {
       className="composer"
       onSubmit={(event) => {
         event.preventDefault();
-        void submit();
+        submit();
       }}
     >
       <input

@@ -4,6 +4,9 @@ import type { Entry } from "./lines";
 
 interface Props {
   log: UseRoomLogResult<Entry>;
+  empty: boolean;
+  /** Counts the user's own lines, each of which scrolls to the bottom. */
+  sent: number;
   onError: (error: Error) => void;
   children: ReactNode;
 }
@@ -13,7 +16,7 @@ const nearTop = 200;
 const nearBottom = 40;
 
 /** Scrolls the lines. It loads older ones near the top, and follows new ones while it is at the bottom. */
-export function History({ log, onError, children }: Props) {
+export function History({ log, empty, sent, onError, children }: Props) {
   const { entries, hasOlder, loadOlder, status } = log;
   const box = useRef<HTMLDivElement>(null);
   // What stays in place when the list changes: a visible line, or without one the bottom.
@@ -28,6 +31,9 @@ export function History({ log, onError, children }: Props) {
   }
 
   useLayoutEffect(() => {
+    if (sent > 0) anchor.current = undefined;
+  }, [sent]);
+  useLayoutEffect(() => {
     const { line, offset = 0 } = anchor.current ?? {};
     if (!line) box.current!.scrollTop = box.current!.scrollHeight;
     else if (line.isConnected) box.current!.scrollTop = line.offsetTop - offset;
@@ -37,7 +43,7 @@ export function History({ log, onError, children }: Props) {
     if (entries.length > 0 && hasOlder && box.current!.scrollTop < nearTop) loadOlder().catch(onError);
   }, [entries, hasOlder, loadOlder, onError]);
 
-  const start = entries.length > 0 ? "This is where the history begins." : "No messages yet. Say hello.";
+  const start = empty ? "No messages yet. Say hello." : "This is where the history begins.";
   return (
     <div className="history" ref={box} onScroll={scrolled} role="log" aria-label="Messages">
       <p className="start">{status === "loading" || hasOlder ? "Loading…" : start}</p>

@@ -1,10 +1,16 @@
 import { useState } from "react";
 import { Avatar } from "./avatar";
 import type { Line } from "./lines";
+import { Badges, type Person } from "./people";
 
 interface Props {
   line: Line;
   previous: Line | undefined;
+  author: Person;
+  open: () => void;
+  /** Of a pending edit. */
+  newText: string | undefined;
+  erasing: boolean;
   edit: ((text: string) => unknown) | undefined;
   remove: (() => unknown) | undefined;
 }
@@ -14,15 +20,17 @@ const clock = new Intl.DateTimeFormat(undefined, { timeStyle: "short" });
 const calendar = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
 const focus = (input: HTMLInputElement | null): void => input?.focus();
 
-export function LineView({ line, previous, edit, remove }: Props) {
+export function LineView({ line, previous, author, open, newText, erasing, edit, remove }: Props) {
   const [editing, setEditing] = useState(false);
+  const shown = newText ?? line.text;
+  const mark = erasing ? "(deleting…)" : newText ? "(editing…)" : line.edits.length > 0 && "(edited)";
   const beginsGroup = previous?.user !== line.user || line.time - previous.time > groupTime;
   const date = new Date(line.time);
   const isToday = date.toDateString() === new Date().toDateString();
 
   function save(form: FormData): void {
     const text = String(form.get("text")).trim();
-    if (text && text !== line.text) edit?.(text);
+    if (text && text !== shown) edit?.(text);
     setEditing(false);
   }
 
@@ -32,7 +40,11 @@ export function LineView({ line, previous, edit, remove }: Props) {
       {beginsGroup && <Avatar user={line.user} />}
       {beginsGroup && (
         <p className="author">
-          <b>{line.user}</b> <time dateTime={date.toISOString()}>{(isToday ? clock : calendar).format(date)}</time>
+          <button type="button" className="plain" onClick={open}>
+            {author.name}
+          </button>
+          <Badges person={author} />
+          <time dateTime={date.toISOString()}>{(isToday ? clock : calendar).format(date)}</time>
         </p>
       )}
       {editing ? (
@@ -40,7 +52,7 @@ export function LineView({ line, previous, edit, remove }: Props) {
           <input
             name="text"
             aria-label="New text"
-            defaultValue={line.text}
+            defaultValue={shown}
             maxLength={2000}
             ref={focus}
             onKeyDown={({ key }) => key === "Escape" && setEditing(false)}
@@ -48,11 +60,11 @@ export function LineView({ line, previous, edit, remove }: Props) {
           <button type="submit">Save</button>
         </form>
       ) : (
-        <p>
-          <span className="text">{line.text}</span> {line.edits.length > 0 && <small>(edited)</small>}
+        <p className={erasing ? "erasing" : ""}>
+          <span className="text">{shown}</span> {mark && <small>{mark}</small>}
         </p>
       )}
-      {!editing && remove && (
+      {!editing && !erasing && remove && (
         <span className="actions">
           {edit && (
             <button type="button" onClick={() => setEditing(true)}>

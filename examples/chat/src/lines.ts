@@ -5,10 +5,15 @@ import type { RoomLogEntry, Schema } from "hyroute";
 export interface Entry {
   text: string;
   edits?: string;
+  /** In one's own inbox: the user to whom the line was sent. */
+  to?: string;
 }
 
 export interface App extends Schema {
-  rooms: { [name: `chat.${string}`]: { entry: Entry; state: { typing: boolean } | undefined } };
+  rooms: {
+    [name: `chat.${string}`]: { entry: Entry; state: { typing: boolean } | undefined };
+    [name: `inbox.${string}`]: { entry: Entry };
+  };
 }
 
 export interface Line {
@@ -31,4 +36,10 @@ export function linesOf(entries: readonly RoomLogEntry<Entry>[]): Line[] {
     else if (edits === undefined && !lines.has(id)) lines.set(id, { id, user, time, text, edits: [] });
   }
   return [...lines.values()];
+}
+
+/** The other user of an entry in the inbox of `owner`. Anyone can append there, so only the owner's `to` counts. */
+export function partnerOf({ user, value }: RoomLogEntry<Entry>, owner: string): string | undefined {
+  if (user !== owner) return user;
+  return typeof value?.to === "string" ? value.to : undefined;
 }

@@ -11,7 +11,7 @@ function App() {
     setUser(name);
   }
 
-  if (user) return <Chat user={user} channel={channel} logOut={() => logIn("")} />;
+  if (user) return <Chat name={user} channel={channel} logOut={() => logIn("")} />;
   return (
     <form className="login" action={(form) => logIn(String(form.get("user")).trim())}>
       <h1>Chat</h1>
