@@ -50,7 +50,7 @@ async function serveExample() {
       build.onResolve({ filter: /^react/ }, ({ path }) => ({ path: fileURLToPath(import.meta.resolve(path)) })),
   };
   const [page, backend] = await Promise.all([
-    bundle("src/main.tsx", { define, plugins: [react] }),
+    bundle("src/main.tsx", { define, plugins: [react], drop: ["console"] }),
     bundle("routes.js"),
   ]);
   const { createRoutes } = await import(`data:text/javascript;base64,${Buffer.from(backend).toString("base64")}`);
