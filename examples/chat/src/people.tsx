@@ -9,10 +9,14 @@ export interface Person {
   muted: boolean;
 }
 
-/** The name and the role are the token's `info`, which no page can forge. Of a user who is away, only the ID is known. */
+// A log's entries have only the user's ID, so this keeps the names of those who have left.
+const lastSeen = new Map<string, Member["info"]>();
+
+/** The name and the role are the token's `info`, which no page can forge. */
 export function personOf(user: string, members: readonly Member[]): Person {
   const member = members.find((member) => member.user === user);
-  const { name = user, role } = member?.info ?? {};
+  if (member) lastSeen.set(user, member.info);
+  const { name = user, role } = lastSeen.get(user) ?? {};
   return { user, name: String(name), online: !!member, moderator: role === "moderator", muted: !!member?.readOnly };
 }
 
