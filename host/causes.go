@@ -25,8 +25,8 @@ func (r *Runtime) cause(code Code, to address.Address) error {
 	return fmt.Errorf("%w, %q; this runtime is connected to %q", ErrForeignDomain, domain, r.Domain())
 }
 
-// A refusal is the cause of a Refused error that the core has reported. Its reason is hidden from the layers, which take
-// a reason for an answer of the node's services.
+// A refusal is the cause of a Refused error that the core has reported. Its reason is hidden from the layers, which
+// take a reason for an answer of the node's services.
 type refusal struct {
 	reason string
 	error
@@ -39,7 +39,7 @@ func (o *outbox) refusalOf(p *posted) refusal {
 	foreign := o.runtime.cause(Refused, p.event.To)
 	switch {
 	case o.forbidden:
-		return refusal{"messaging-rules", errors.New("the node's rules (auth.messaging) forbid messages between these users")}
+		return refusal{"messaging-rules", errors.New("the node's rules (auth.messaging) keep these users apart")}
 	case foreign != nil && !o.loop.policy.hasNodeRules():
 		return refusal{"other-domain", foreign}
 	case p.path != "":

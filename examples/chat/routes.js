@@ -2,7 +2,7 @@
 import { escapePattern } from "hyroute";
 import { jwtVerify, SignJWT } from "jose";
 
-/** @typedef {(request: import("node:http").IncomingMessage, response: import("node:http").ServerResponse) => unknown} Route */
+/** @typedef {import("node:http").RequestListener} Route */
 
 /** @type {(secret: string, nodeUrl: string) => Record<string, Route>} */
 export function createRoutes(secret, nodeUrl) {

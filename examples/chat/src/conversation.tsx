@@ -66,13 +66,13 @@ export function Conversation({ log, lines, pending, me, editable, ...props }: Pr
             value &&
             !isShown(value.edits) && (
               <li key={key} className="pending">
-                <span>{value.text}</span> <small>{value.edits ? "(editing an earlier message…)" : "(sending…)"}</small>
+                <span>{value.text}</span> <small>{value.edits ? "(editing an earlier line…)" : "(sending…)"}</small>
               </li>
             ),
         )}
         {log.status === "loading" && pending.some(({ type }) => type === "erase") && (
           <li className="pending">
-            <small>(deleting an earlier message…)</small>
+            <small>(deleting an earlier line…)</small>
           </li>
         )}
       </History>

@@ -35,8 +35,7 @@ export class AddressAdvice {
   explainRefusal({ to, path }: Posted, byNode: boolean, maybe: boolean): HyrouteError {
     const error = (reason: string, text: string): HyrouteError =>
       new HyrouteError("refused", `message to ${to}: ${text}`, { reason, maybe });
-    if (byNode)
-      return error("messaging-rules", "the node's rules (auth.messaging) forbid messages between these users");
+    if (byNode) return error("messaging-rules", "the node's rules (auth.messaging) keep these users apart");
     const [domain, own] = [domainOf(to), this.#home.domain];
     if (domain !== own && !to.startsWith("global:") && !this.#mayUse(domain))
       return error("other-domain", `it is not in ${own} or a domain of the nodes option; a name alone means ${own}`);

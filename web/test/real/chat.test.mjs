@@ -165,7 +165,7 @@ for (const [name, launch] of Object.entries({ Chromium: inChromium, Firefox: inF
   test(`pending lines in ${name}`, async (t) => {
     const open = await launch(t);
     let alice = await Tab.logIn(open, "Alice", name);
-    const unsent = ["hello (editing an earlier message…)", "one (sending…)"];
+    const unsent = ["hello (editing an earlier line…)", "one (sending…)"];
 
     await t.test("are marked, and logging out asks first", async () => {
       for (const text of ["helo", "doomed"]) await alice.say(text);
@@ -181,10 +181,10 @@ for (const [name, launch] of Object.entries({ Chromium: inChromium, Firefox: inF
 
     await t.test("outlast offline reloads, after which the user can write more", async () => {
       await alice.reload();
-      await alice.showsLines(...unsent, "(deleting an earlier message…)");
+      await alice.showsLines(...unsent, "(deleting an earlier line…)");
       await alice.say("two");
       await alice.reload();
-      await alice.showsLines(...unsent, "two (sending…)", "(deleting an earlier message…)");
+      await alice.showsLines(...unsent, "two (sending…)", "(deleting an earlier line…)");
     });
 
     await t.test("wait for their user", async () => {

@@ -198,7 +198,7 @@ test("useRoom shows that tokens are refused, and joins again when one is accepte
   await setToken(valid);
   await page.evaluate((url) => render("Probe", { url, name: "r", options: { token: () => globalThis.token } }), url);
   await page.shows("connected joined 1");
-  await setToken("invalid");
+  await setToken(sign({ sub: "ann" })); // with another secret
   await page.evaluate(() => seen.sockets.at(-1).close());
   await page.getByText(/joining 0 .*unauthorized$/).waitFor();
   await setToken(valid);

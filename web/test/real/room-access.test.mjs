@@ -268,7 +268,7 @@ test("calls outlast one stale token, and fail when the node keeps refusing, unle
   assert.equal((await persisting).status, "joined");
 });
 
-test("a room outlasts error pages and one refused token, closes after two, and a Yjs provider joins again", async (t) => {
+test("a room outlasts error pages and one refused token, closes after two, and Yjs then joins again", async (t) => {
   let [invalid, failure, socket] = [0];
   const token = () => (invalid-- > 0 ? failure : mint("eve", writer));
   class WebSocket extends Ws {
