@@ -28,7 +28,7 @@ func (q Queue) Browse(ctx context.Context, o ...BrowseOptions) iter.Seq2[*Delive
 				yield(nil, publicError(err))
 				return
 			}
-			head := message.DestinationDelivery{From: m.From, User: m.User, Properties: m.Properties}
+			head := message.DestinationDelivery{From: m.From, User: m.User, Info: m.Info, Properties: m.Properties}
 			if !yield(newDelivered(&head, m.Body), nil) {
 				return
 			}

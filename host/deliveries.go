@@ -9,13 +9,14 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/runtime/engine"
 	"github.com/hyroute/hyroute/runtime/message"
+	"github.com/hyroute/hyroute/stubs"
 )
 
 // deliveries holds received content until the core delivers or drops it, and passes delivered messages to endpoints,
 // layers and pending requests. The loop owns it.
 type deliveries struct {
 	loop      *loop
-	user      string // this runtime's user, as verified by its node
+	login     stubs.LoggedIn // this runtime's
 	frames    frames
 	held      heldChunks
 	plain     map[uint64]plainIn // plain JSON messages that await the core's decision, by number
@@ -25,7 +26,15 @@ type deliveries struct {
 
 func newDeliveries(l *loop) *deliveries { return &deliveries{loop: l, plain: map[uint64]plainIn{}} }
 
-func (d *deliveries) loggedIn(user string) { d.user = user }
+func (d *deliveries) loggedIn(login stubs.LoggedIn) { d.login = login }
+
+// infoOf returns nil for a user without the claim info.
+func infoOf(text string) []byte {
+	if text == "" {
+		return nil
+	}
+	return []byte(text)
+}
 
 // addFrame keeps a payload until endFrames, and returns its number.
 func (d *deliveries) addFrame(p payload) uint64 { return d.frames.add(p) }
@@ -95,8 +104,8 @@ func (d *deliveries) deliver(e *engine.Deliver) {
 	}
 	m := &Message{
 		From: e.From.String(), To: e.To.String(), Path: Path(e.Path), Type: content.Type.String(), Code: content.Code,
-		User: sender.user, Encrypted: sender.encrypted, peer: sender.peer, content: content, plain: e.JSON != 0,
-		runtime: d.loop.runtime, local: e.Msg, generation: d.loop.generation,
+		User: sender.user, Info: sender.info, Encrypted: sender.encrypted, peer: sender.peer, content: content,
+		plain: e.JSON != 0, runtime: d.loop.runtime, local: e.Msg, generation: d.loop.generation,
 	}
 	if isControl(&content) && !m.plain {
 		if d.loop.endpoints.hasHandedOver(e.At()) {
@@ -141,7 +150,7 @@ func (d *deliveries) content(e *engine.Deliver) (c message.Content, sender origi
 			return c, sender, errors.New("its content was already released")
 		}
 		delete(d.plain, e.JSON)
-		return contentOf(in.envelope), origin{user: in.envelope.User}, nil
+		return contentOf(in.envelope), origin{user: in.envelope.User, info: infoOf(in.envelope.Info)}, nil
 	case e.Msg != 0:
 		p := d.loop.outbox.posted.get(e.Msg)
 		if p == nil || p.content == nil {
@@ -150,7 +159,7 @@ func (d *deliveries) content(e *engine.Deliver) (c message.Content, sender origi
 		p.path = Local
 		// The outbox may need its bytes again and the receiver may modify its own, so the receiver gets a copy.
 		c, err = message.ReadContent(append([]byte(nil), p.content...))
-		return c, origin{user: d.user, encrypted: e.To.Class() != address.Publish}, err
+		return c, origin{user: d.login.User, info: infoOf(d.login.Info), encrypted: e.To.Class() != address.Publish}, err
 	}
 	whole, err := d.held.take(e.Session, e.First, e.Last)
 	if err != nil {

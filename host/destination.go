@@ -43,8 +43,9 @@ type Properties struct {
 
 // Delivered is a message from a queue or topic.
 type Delivered struct {
-	From        string // the full name of the queue or topic
-	User        string // the sender's verified user; empty if anonymous
+	From        string          // the full name of the queue or topic
+	User        string          // the sender's verified user; empty if anonymous
+	Info        json.RawMessage // the claim info that the sender's token had, or nil
 	Body        []byte
 	Redelivered bool // a consumer had it before, and may have handled it
 	Properties       // without TTL, Delay and Values

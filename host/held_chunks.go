@@ -21,6 +21,7 @@ type payload struct {
 // origin is what the transport verified about a sender.
 type origin struct {
 	user string
+	info []byte
 	peer string // the sender's runtime URL; empty for a local or plain message
 
 	encrypted bool // no node could read the bytes

@@ -30,6 +30,9 @@ type Message struct {
 	Code uint64 // a response's status, as in HTTP
 	User string // the sender's user, as verified by this runtime's node; empty if anonymous
 
+	// Info is the claim info of that user's token, or nil. It must not be modified.
+	Info json.RawMessage
+
 	// Encrypted is true if no node could read the message: it was encrypted end to end, or is local.
 	Encrypted bool
 

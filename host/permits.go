@@ -3,6 +3,7 @@ package host
 import (
 	"time"
 
+	"github.com/hyroute/hyroute/p2p"
 	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/stubs"
 )
@@ -23,7 +24,7 @@ type permits struct {
 type permit struct {
 	stub   uint64
 	peer   address.Address
-	user   string
+	direct *p2p.Stub
 	domain string // the domain of the node that confirms the permit
 	text   string // the permit from the node's last answer, sent back with the next request
 	timer  *time.Timer
@@ -35,12 +36,12 @@ func newPermits(r *Runtime, revoke func(peer address.Address)) *permits {
 
 // opened asks for the permit of a direct connection that has become live. The peer's signals have just passed through a
 // node, so the answer has no deadline.
-func (ps *permits) opened(stub uint64, peer address.Address, user string) {
+func (ps *permits) opened(stub uint64, peer address.Address, direct *p2p.Stub) {
 	if old := ps.byPeer[peer]; old != nil {
 		old.stopTimer()
 	}
-	p := &permit{stub: stub, peer: peer, user: user, domain: ps.runtime.domain}
-	if user == "" && ps.runtime.nodes.get(peer.Domain(), peer.Domain()) != nil {
+	p := &permit{stub: stub, peer: peer, direct: direct, domain: ps.runtime.domain}
+	if direct.User() == "" && ps.runtime.nodes.get(peer.Domain(), peer.Domain()) != nil {
 		p.domain = peer.Domain() // this runtime's node may never have seen the peer
 	}
 	ps.byPeer[peer] = p
@@ -90,6 +91,7 @@ func (ps *permits) confirmed(domain string, answer stubs.Permitted) {
 		return
 	}
 	p.text = answer.Permit
+	p.direct.SetInfo(answer.Info)
 	p.stopTimer()
 	if answer.Expires > 0 {
 		ps.startTimer(p, answer.Expires, func() { ps.ask(p) })
@@ -112,7 +114,7 @@ func (ps *permits) ask(p *permit) bool {
 	if p.domain != ps.runtime.domain {
 		return node.WatchPeer(p.peer, nil, p.text) // only the runtime's own node is trusted about users
 	}
-	return node.WatchPeer(p.peer, &p.user, p.text)
+	return node.WatchPeer(p.peer, new(p.direct.User()), p.text)
 }
 
 func (ps *permits) nodeOf(p *permit) *stubs.Node { return ps.runtime.nodes.get(p.domain, p.domain) }

@@ -120,6 +120,7 @@ func newDelivered(head *message.DestinationDelivery, body []byte) *Delivered {
 		Group:         head.Group, LastValue: head.LastValue, Retain: head.Retain,
 		MessageID: head.MessageID, Type: head.MessageType,
 	}}
+	d.Info = []byte(head.Info)
 	d.text = head.Text
 	if head.MessagePriority != nil {
 		d.Priority = new(*head.MessagePriority) // the messages of a feed may share their head

@@ -13,6 +13,7 @@ type Member struct {
 	Address string          // the address of the member's runtime, verified by the node
 	Runtime string          // the member's runtime URL, as in PathChanged.Peer
 	User    string          // verified by the node; empty if anonymous
+	Info    json.RawMessage // the claim info of the user's token, or nil; may change, and must not be modified
 	State   json.RawMessage // null if the member has set none; must not be modified
 
 	ReadOnly bool // the member receives, but cannot send

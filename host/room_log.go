@@ -144,7 +144,7 @@ func (l *RoomLog) Append(ctx context.Context, values ...any) (err error) {
 	}
 	encoded := make([]stored.Value, len(values))
 	for i, value := range values {
-		if encoded[i], err = l.encode(value); err != nil {
+		if encoded[i], err = l.room.runtime.encodeEntry(value); err != nil {
 			return err
 		}
 	}
@@ -156,9 +156,22 @@ func (l *RoomLog) Append(ctx context.Context, values ...any) (err error) {
 	return l.room.publicError(err)
 }
 
+// Append adds an entry to the log of a room without joining it, and returns when the node has stored it. The permission
+// "append" is enough. It waits for a node that is away, until ctx ends. A room with a secret refuses it.
+func (r *Runtime) Append(ctx context.Context, room string, value any) error {
+	if err := roomwire.CheckName(room); err != nil {
+		return &Error{Code: BadAddress, To: rooms.Label(room), Reason: "bad-name", Err: err}
+	}
+	encoded, err := r.encodeEntry(value)
+	if err != nil {
+		return err
+	}
+	return publicError(r.layers.rooms.Append(ctx, room, encoded))
+}
+
 // AppendEntry is Append for one value, and returns the entry's ID.
 func (l *RoomLog) AppendEntry(ctx context.Context, value any) (id string, err error) {
-	encoded, err := l.encode(value)
+	encoded, err := l.room.runtime.encodeEntry(value)
 	if err != nil {
 		return "", err
 	}
@@ -214,7 +227,7 @@ func (l *RoomLog) admits(i *stored.Item) (bool, error) {
 // Snapshot replaces all items up to a position by one value. It reports false, and changes nothing, if the log already
 // starts there or later. If the log has items of others, it needs the permission manage.
 func (l *RoomLog) Snapshot(ctx context.Context, position string, value any) (bool, error) {
-	encoded, err := l.encode(value)
+	encoded, err := l.room.runtime.encodeEntry(value)
 	if err != nil {
 		return false, err
 	}
@@ -230,8 +243,8 @@ func (l *RoomLog) DeletePermanently(ctx context.Context) error {
 	return l.room.publicError(l.log.DeletePermanently(ctx))
 }
 
-func (l *RoomLog) encode(value any) (stored.Value, error) {
-	form, body, err := l.room.runtime.encode(value)
+func (r *Runtime) encodeEntry(value any) (stored.Value, error) {
+	form, body, err := r.encode(value)
 	if raw, isRaw := value.(json.RawMessage); err == nil && isRaw && !json.Valid(raw) {
 		err = &Error{Code: UnsupportedPayload, Err: errors.New("the json.RawMessage is not valid JSON")}
 	}

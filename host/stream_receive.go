@@ -22,7 +22,7 @@ func (r *Runtime) HandleStreams(handler StreamHandler) {
 	}
 	r.streams.Handle(func(s *streams.Incoming) error {
 		return handler(&IncomingStream{
-			From: s.From, To: s.To, User: s.User, stream: s,
+			From: s.From, To: s.To, User: s.User, Info: s.Info, stream: s,
 			Name: s.Offer.Name, Type: s.Offer.Type, Size: s.Offer.Length(), Metadata: s.Offer.Metadata,
 		})
 	})
@@ -32,8 +32,9 @@ func (r *Runtime) HandleStreams(handler StreamHandler) {
 type IncomingStream struct {
 	From     string // the sender's verified address
 	To       string
-	User     string // the sender's user, as verified by this runtime's node
-	Name     string // chosen by the sender, so not safe to use as a path
+	User     string          // the sender's user, as verified by this runtime's node
+	Info     json.RawMessage // as in Message
+	Name     string          // chosen by the sender, so not safe to use as a path
 	Type     string
 	Size     int64           // -1 if unknown; otherwise a stream of any other length fails
 	Metadata json.RawMessage // nil if there is none

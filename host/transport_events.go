@@ -24,9 +24,14 @@ func withoutUsers(domain string, sink func(stubs.Event)) func(stubs.Event) {
 			}
 		case stubs.Frame:
 			e.User = ""
+			e.Info = nil
 			sink(e)
 		case stubs.Received:
 			e.Envelope.User = ""
+			e.Envelope.Info = ""
+			sink(e)
+		case stubs.Permitted:
+			e.Info = ""
 			sink(e)
 		default:
 			sink(e)
@@ -110,7 +115,7 @@ func (t *transports) handle(in stubInput) {
 	case stubs.Received:
 		t.loop.deliveries.receivePlain(in.stub, e.Envelope)
 	case stubs.LoggedIn:
-		t.loop.deliveries.loggedIn(e.User)
+		t.loop.deliveries.loggedIn(e)
 		if err := t.loop.runtime.owner.IdentifyBy(cmp.Or(e.Claim, "sub")); err != nil {
 			t.loop.reportProblem("cannot store the user: " + err.Error())
 		}
@@ -147,7 +152,8 @@ func (t *transports) sink(number uint64) func(stubs.Event) {
 			in := &frameInput{event: engine.FrameReceived{
 				Stub: number, Handle: e.Handle, Head: e.Head, Size: len(e.Payload), User: e.User,
 			}}
-			sender := origin{user: e.User, encrypted: e.Encrypted || e.Handle == 0} // handle 0 is a direct path (DTLS)
+			sender := origin{user: e.User, info: e.Info}
+			sender.encrypted = e.Encrypted || e.Handle == 0 // handle 0 is a direct path (DTLS)
 			in.payload = payload{e.Payload, sender}
 			in.generation = generation
 			if inbox.putReceived(in, len(e.Head)+len(e.Payload)+64) {
@@ -244,7 +250,7 @@ func (t *transports) changed(number uint64, c stubs.Changed) {
 		e := PeerChanged{Peer: p.peer.String(), Status: c.Status.String(), Reason: c.Reason, Err: c.Err}
 		switch c.Status {
 		case stubs.Live:
-			t.permits.opened(number, p.peer, p.stub.User())
+			t.permits.opened(number, p.peer, p.stub)
 			t.loop.runtime.layers.port.livePeers.Store(e.Peer, p.stub)
 		case stubs.Disconnected:
 			t.peerClosed(number, p)

@@ -129,12 +129,11 @@ func (c *client) setSession(s *session, login *auth.Login) {
 	}
 }
 
-// user returns the client's verified user, or "" if it has none.
-func (c *client) user() string {
+func (c *client) user() verified {
 	if login := c.login.Load(); login != nil {
-		return login.User().ID()
+		return verifiedOf(login.User())
 	}
-	return ""
+	return verified{}
 }
 
 // encrypts reports whether the client has published a prekey, with which peers encrypt the frames that they relay to

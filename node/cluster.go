@@ -33,6 +33,7 @@ func (n *Node) joinCluster() error {
 	n.forwarder = newForwarder(n)
 	n.reconciler = registry.NewReconciler(n.registry)
 	n.mesh.Handle(mesh.Recheck, n.rechecks.receive)
+	n.mesh.Handle(mesh.RenewToken, n.receiveTokenRequest)
 	n.mesh.Handle(mesh.Outdated, n.receiveOutdated)
 	n.mesh.OnCutOff(n.sockets.closeRuntimes)
 	if waker := n.config.Waker; waker != nil {

@@ -270,12 +270,12 @@ func (d *directory) ends(peer *mesh.Peer, record []byte) (remote *route, local *
 }
 
 // frameEnds is like ends, but takes mu itself and also returns the sender's user.
-func (d *directory) frameEnds(peer *mesh.Peer, record []byte) (from *route, user string, to *client) {
+func (d *directory) frameEnds(peer *mesh.Peer, record []byte) (from *route, user verified, to *client) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	from, to = d.ends(peer, record)
 	if from != nil {
-		user = from.remote.Load().Login.User.ID()
+		user = verifiedOf(from.remote.Load().Login.User)
 	}
 	return from, user, to
 }

@@ -325,9 +325,7 @@ func (sc *sessionControl) refuseLogin(e *message.Envelope, err error) {
 
 // appendLogin appends the JSON members that tell a client its user, the claim that has it, and when its token expires.
 func (sc *sessionControl) appendLogin(b []byte) []byte {
-	if user := sc.client.user(); user != "" {
-		b = message.AppendString(append(b, `,"user":`...), user)
-	}
+	b = sc.client.user().append(b)
 	if claim := sc.client.node.config.Auth.UserClaim(); claim != "" {
 		b = message.AppendString(append(b, `,"userClaim":`...), claim)
 	}

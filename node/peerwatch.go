@@ -52,8 +52,8 @@ type watch struct {
 
 // A confirmation holds the values that were last sent to the receiver.
 type confirmation struct {
-	permit  string
-	expires time.Time
+	permit, info string
+	expires      time.Time
 }
 
 func newPeerWatches(n *Node) *peerWatches {
@@ -246,18 +246,18 @@ func (w *watch) matchesUser(login *auth.Login) bool {
 	return w.user == nil || *w.user == login.User().ID()
 }
 
-// confirm tells the receiver that the peer may send, unless the permit and expiry are unchanged since the last
-// confirmation.
+// confirm tells the receiver that the peer may send, unless nothing has changed since the last confirmation.
 func (w *watch) confirm(login *auth.Login) {
 	w.cancelTimer()
 	w.user = new(login.User().ID())
 	expires := login.Expires()
-	if last := w.confirmed; last != nil && last.permit == w.permit && last.expires.Equal(expires) {
+	info := login.User().Details()
+	if last := w.confirmed; last != nil && last.permit == w.permit && last.info == info && last.expires.Equal(expires) {
 		return
 	}
-	w.confirmed = &confirmation{permit: w.permit, expires: expires}
+	w.confirmed = &confirmation{permit: w.permit, info: info, expires: expires}
 	body := message.AppendString([]byte(`{"permitted":`), w.peer.String())
-	body = message.AppendString(append(body, `,"permit":`...), w.permit)
+	body = appendInfo(message.AppendString(append(body, `,"permit":`...), w.permit), info)
 	if !expires.IsZero() {
 		remaining := max(1, time.Until(expires).Milliseconds())
 		body = strconv.AppendInt(append(body, `,"expires":`...), remaining, 10)

@@ -130,7 +130,7 @@ func (r *router) report(e *message.Envelope, to address.Address, refused *refusa
 	}
 }
 
-// routeMessage forwards a client's message. The message is re-encoded, so the receiver can trust its user field.
+// routeMessage forwards a client's message. The message is re-encoded, so the receiver can trust its user and info.
 func (r *router) routeMessage(
 	e *message.Envelope, to address.Address, size int, wakeDeadline time.Time,
 ) *refusal.Error {
@@ -144,9 +144,7 @@ func (r *router) routeMessage(
 	out := borrow(size + minBuffer/2)
 	defer out.release()
 	b := e.Append(out.bytes)
-	if user := c.user(); user != "" {
-		b = append(message.AppendString(append(b[:len(b)-1], `,"user":`...), user), '}')
-	}
+	b = append(c.user().append(b[:len(b)-1]), '}')
 	if to.Class() == address.Entity && c.login.Load().MayWake(to.ID()) {
 		waking := c.node.wakeups.start(to.Entity())
 		if waking && time.Now().Before(wakeDeadline) {

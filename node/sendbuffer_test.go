@@ -68,7 +68,7 @@ func TestFrameQueueFollowsItsReader(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			q, from, payload := newPacedBuffer(t, Limits{FrameQueue: configured}), &route{}, make([]byte, 60_000)
 			capacity := func() (mebibytes int) {
-				for q.frame(from, "", payload) == taken {
+				for q.frame(from, verified{}, payload) == taken {
 				}
 				if q.text(payload) != taken {
 					t.Error("frames leave no room for a text message")
@@ -95,10 +95,10 @@ func TestOnASlowLinkASmallMessagePassesOtherSendersButNotItsOwn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, bulk, chat := newPacedBuffer(t, Limits{}), &route{}, &route{}
 		for range 100 {
-			q.frame(bulk, "", make([]byte, 2000))
+			q.frame(bulk, verified{}, make([]byte, 2000))
 		}
 		q.notice(bulk, 1, frame.NoticeNoRuntime, nil)
-		q.frame(chat, "", []byte("hello"))
+		q.frame(chat, verified{}, []byte("hello"))
 		messages := q.readAll(pacing.SlowestRate)
 		at := slices.IndexFunc(messages, func(m []byte) bool { return bytes.HasSuffix(m, []byte("hello")) })
 		if ahead := len(slices.Concat(messages[:at]...)); ahead > pacing.Unmeasured.Limit+4000 {
@@ -118,12 +118,12 @@ func TestASenderIsToldOfFramesThatWaitForASlowLink(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			q, other, from := newPacedBuffer(t, Limits{}), &route{}, &route{}
 			for range 400 {
-				q.frame(other, "", make([]byte, 2000))
+				q.frame(other, verified{}, make([]byte, 2000))
 			}
 			q.read(rate)
 			told := 0
 			for range 10 {
-				if q.frame(from, "", make([]byte, 2000)) == surplus {
+				if q.frame(from, verified{}, make([]byte, 2000)) == surplus {
 					told++
 				}
 			}
@@ -142,7 +142,7 @@ func TestManyFeedsGetTheShareOfOnePeer(t *testing.T) {
 			for feed := range uint64(10) {
 				q.feed(feed+1, bytes.Repeat([]byte{4}, 2000))
 			}
-			q.frame(peer, "", make([]byte, 2000))
+			q.frame(peer, verified{}, make([]byte, 2000))
 		}
 		frames := 0
 		for _, m := range q.readAll(pacing.SlowestRate)[:42] {

@@ -24,7 +24,7 @@ type senderHandles struct {
 // A source holds the handle and user that a client was last told for a sending runtime.
 type source struct {
 	handle uint64
-	user   string
+	user   verified
 }
 
 // size returns an upper bound of the bytes that append adds.
@@ -61,7 +61,7 @@ func (s *senderHandles) append(records []byte, o *outgoing, announcement []byte)
 	return append(frame.AppendForward(records, handle), o.data...)
 }
 
-func (s *senderHandles) introduce(records []byte, from *route, user string) (_ []byte, handle uint64) {
+func (s *senderHandles) introduce(records []byte, from *route, user verified) (_ []byte, handle uint64) {
 	source, known := s.known[from]
 	if !known {
 		source.handle = s.define(from)
@@ -125,10 +125,10 @@ func varintSize(v uint64) int {
 }
 
 // peerUser returns the update that tells a client who is behind one of its incoming handles.
-func peerUser(handle uint64, peer *route, user string) []byte {
+func peerUser(handle uint64, peer *route, user verified) []byte {
 	body := strconv.AppendUint([]byte(`{"handle":`), handle, 10)
 	body = message.AppendString(append(body, `,"peer":`...), peer.url.String())
-	body = message.AppendString(append(body, `,"user":`...), user)
+	body = appendInfo(message.AppendString(append(body, `,"user":`...), user.user), user.info)
 	if peer.inNode.Load() {
 		body = append(body, `,"inNode":true`...)
 	}

@@ -81,7 +81,6 @@ func (s *Stub) opened(channel *webrtc.DataChannel, raw detached) error {
 // read reports incoming frames until the channel closes.
 func (s *Stub) read(raw detached) {
 	b := make([]byte, maxMessageSize)
-	user := s.first.User()
 	for {
 		n, isString, err := raw.ReadDataChannel(b)
 		if errors.Is(err, io.ErrShortBuffer) {
@@ -99,7 +98,7 @@ func (s *Stub) read(raw detached) {
 		}
 		valid := false
 		if !isString {
-			valid = s.received(b[:n], user)
+			valid = s.received(b[:n])
 		}
 		if !valid {
 			s.emit(stubs.Complained{Text: "p2p: " + s.id.peer.String() + " sent a message that is not a session frame"})
@@ -108,7 +107,7 @@ func (s *Stub) read(raw detached) {
 }
 
 // received reports the frame that a binary message is or completes. It returns false if the message is invalid.
-func (s *Stub) received(message []byte, user string) (valid bool) {
+func (s *Stub) received(message []byte) (valid bool) {
 	var whole []byte
 	if len(message) > 0 && message[0] == 0 { // no frame starts with a zero byte
 		whole, valid = s.first.bulk.received(s, message)
@@ -122,7 +121,8 @@ func (s *Stub) received(message []byte, user string) (valid bool) {
 	if size == 0 {
 		return false
 	}
-	s.first.emit(stubs.Frame{Head: whole[:size:size], Payload: whole[size:], User: user})
+	from := s.first.verified()
+	s.first.emit(stubs.Frame{Head: whole[:size:size], Payload: whole[size:], User: from.user, Info: from.info})
 	return true
 }
 

@@ -259,7 +259,7 @@ func (e *Endpoint) start(peer address.Address, attempt uint64, sink func(stubs.E
 		s.offer = early.offer
 		s.early = early.candidates
 		if !dial {
-			s.user.Store(&early.user)
+			s.sender.Store(&early.sender)
 		}
 		e.stubs[s.id] = s
 		e.makeRoom()

@@ -52,8 +52,8 @@ func (e *Endpoint) IsSignal(m message.Envelope) bool {
 }
 
 // Receive verifies a signal and passes it to the stub of its attempt. An offer or candidate without a stub is buffered.
-// A signal that is invalid or unusable returns an error and has no effect. The m.User of an offer or answer becomes the
-// User of the connection's frames.
+// A signal that is invalid or unusable returns an error and has no effect. The User and Info of an offer or answer
+// become those of the connection's frames.
 func (e *Endpoint) Receive(m message.Envelope) (Incoming, error) {
 	if m.Type == message.Response {
 		return Incoming{}, fmt.Errorf("p2p: %s could not be reached by a signal", m.From)
@@ -78,11 +78,11 @@ func (e *Endpoint) Receive(m message.Envelope) (Incoming, error) {
 		return Incoming{}, fmt.Errorf("p2p: a signal from %s: %w", peer, err)
 	}
 	in := Incoming{Peer: peer, Kind: body.Kind, Attempt: uint64(body.Attempt)}
-	return in, e.use(&in, body.Value, m.User)
+	return in, e.use(&in, body.Value, newSender(m.User, m.Info))
 }
 
 // use does the endpoint's part of handling a verified signal. For a list, it fills in.Addresses.
-func (e *Endpoint) use(in *Incoming, value, user string) error {
+func (e *Endpoint) use(in *Incoming, value string, from sender) error {
 	id := attemptOf{in.Peer, in.Attempt}
 	switch in.Kind {
 	case "bye", "restart":
@@ -98,7 +98,7 @@ func (e *Endpoint) use(in *Incoming, value, user string) error {
 	e.mu.Lock()
 	s := e.stubs[id]
 	if s == nil && (in.Kind == "offer" || in.Kind == "candidate") && !e.closed {
-		e.waiting.put(id, in.Kind, value, user)
+		e.waiting.put(id, in.Kind, value, from)
 	}
 	e.mu.Unlock()
 	switch {
@@ -113,7 +113,7 @@ func (e *Endpoint) use(in *Incoming, value, user string) error {
 		}
 	case s != nil:
 		if in.Kind == "answer" {
-			s.user.CompareAndSwap(nil, &user)
+			s.sender.CompareAndSwap(nil, &from)
 		}
 		s.signalled(in.Kind, value)
 	case in.Kind != "offer" && in.Kind != "candidate" && in.Kind != "refuse":
@@ -190,11 +190,11 @@ type waitingRoom struct {
 // early holds the signals that arrived for an attempt before its stub was created.
 type early struct {
 	offer      string
-	user       string // verified user of the offer's sender
+	sender     sender // of the offer
 	candidates []string
 }
 
-func (w *waitingRoom) put(id attemptOf, kind, value, user string) {
+func (w *waitingRoom) put(id attemptOf, kind, value string, from sender) {
 	a := w.attempts[id]
 	if a == nil {
 		if w.attempts == nil {
@@ -211,7 +211,7 @@ func (w *waitingRoom) put(id attemptOf, kind, value, user string) {
 	switch {
 	case kind == "offer":
 		a.offer = value
-		a.user = user
+		a.sender = from
 	case len(a.candidates) < maxCandidates:
 		a.candidates = append(a.candidates, value)
 	}

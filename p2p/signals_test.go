@@ -132,9 +132,9 @@ func TestWhatWaitsIsBounded(t *testing.T) {
 	var w waitingRoom
 	id := func(i int) attemptOf { return attemptOf{attempt: uint64(i)} }
 	for i := range maxWaiting + 5 {
-		w.put(id(i), "offer", "v="+strconv.Itoa(i), "")
+		w.put(id(i), "offer", "v="+strconv.Itoa(i), sender{})
 		for range maxCandidates + 5 {
-			w.put(id(i), "candidate", "c", "")
+			w.put(id(i), "candidate", "c", sender{})
 		}
 	}
 	if len(w.attempts) != maxWaiting || len(w.order) != maxWaiting {
@@ -198,7 +198,7 @@ func TestStubsThatFail(t *testing.T) {
 		return s
 	}
 	expect("no offer", "no-offer", func(sink func(stubs.Event)) *Stub { return b.endpoint.Answer(a.runtime, 1, sink) })
-	b.endpoint.waiting.put(attemptOf{a.runtime, 2}, "offer", "v=0\r\nnonsense", "")
+	b.endpoint.waiting.put(attemptOf{a.runtime, 2}, "offer", "v=0\r\nnonsense", sender{})
 	expect("bad offer", "bad-description", func(sink func(stubs.Event)) *Stub { return b.endpoint.Answer(a.runtime, 2, sink) })
 	list, sink := changes()
 	open := a.endpoint.Dial(b.runtime, 3, sink)

@@ -35,7 +35,7 @@ type Stub struct {
 	first *Stub  // the stub that the core knows: this one, unless it is an extra connection
 	extra *extra // set if this stub is an extra connection
 
-	user      atomic.Pointer[string] // the peer's verified user, from its offer or answer
+	sender    atomic.Pointer[sender] // from the peer's offer or answer
 	observer  observer
 	datagrams datagramChannel
 
@@ -65,13 +65,31 @@ type Stub struct {
 	leaving *webrtc.DataChannel // the channel to flush, if it was live when Close was called
 }
 
-// User returns the peer's verified user, or "" if the peer is anonymous. The user is known once the stub is live.
-func (s *Stub) User() string {
-	if user := s.user.Load(); user != nil {
-		return *user
-	}
-	return ""
+// sender is what a node has verified about a peer.
+type sender struct {
+	user string
+	info []byte // JSON, or nil
 }
+
+func newSender(user, info string) sender {
+	if info == "" {
+		return sender{user: user}
+	}
+	return sender{user, []byte(info)}
+}
+
+func (s *Stub) verified() sender {
+	if known := s.sender.Load(); known != nil {
+		return *known
+	}
+	return sender{}
+}
+
+// SetInfo replaces the Info of the frames that follow, because the peer has a new token.
+func (s *Stub) SetInfo(info string) { s.sender.Store(new(newSender(s.User(), info))) }
+
+// User returns the peer's verified user, or "" if the peer is anonymous. The user is known once the stub is live.
+func (s *Stub) User() string { return s.verified().user }
 
 // Done returns a channel that is closed once the stub's goroutines and connection are gone, after Close or a failure.
 func (s *Stub) Done() <-chan struct{} { return s.done }

@@ -56,7 +56,7 @@ func (l *link) binary(b []byte) {
 		if f != nil {
 			from := l.sources[e.Handle]
 			l.node.emit(Frame{
-				Handle: e.Handle, Head: f[:size:size], Payload: f[size:], User: from.user,
+				Handle: e.Handle, Head: f[:size:size], Payload: f[size:], User: from.user, Info: from.info,
 				Encrypted: encrypted && !from.inNode,
 			})
 		}
@@ -108,6 +108,7 @@ func (l *link) ofNode(e message.Envelope) {
 		l.peerUpdated(e.Body)
 		l.permitted(e.Body)
 		l.rechecked(e.Body)
+		l.refresher.updated(e.Body)
 	}
 	if e.Type != message.Response {
 		return
@@ -139,6 +140,7 @@ func (l *link) maxHandle() uint64 {
 // source is what the node has said about the runtime behind an incoming handle.
 type source struct {
 	user   string
+	info   []byte
 	inNode bool // it runs inside a node, as the sender of an HTTP call does
 }
 
@@ -147,13 +149,14 @@ func (l *link) peerUpdated(body []byte) {
 	var update struct {
 		Handle          uint64
 		Peer, User      string
+		Info            json.RawMessage
 		InNode, Revoked bool
 	}
 	if json.Unmarshal(body, &update) != nil {
 		return
 	}
 	if update.Handle > 0 && update.Handle <= l.maxHandle() {
-		l.sources[update.Handle] = source{update.User, update.InNode}
+		l.sources[update.Handle] = source{update.User, update.Info, update.InNode}
 	}
 	if peer, err := address.Parse(update.Peer); err == nil && update.Revoked {
 		l.node.emit(Revoked{Peer: peer})

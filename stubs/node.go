@@ -66,7 +66,7 @@ type Node struct {
 
 	// Only the goroutine of the current connection attempt writes these fields.
 	urls         []string      // in the order to try them
-	user         string        // as last reported by LoggedIn
+	login        LoggedIn      // as last reported
 	tokenIgnored bool          // it has been reported that the node ignores the login token
 	probeDelay   time.Duration // the slowest recent answer to a probe
 

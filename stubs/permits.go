@@ -14,6 +14,7 @@ import (
 type Permitted struct {
 	Peer    address.Address
 	Permit  string        // opaque value for the next WatchPeer; only a node can read it
+	Info    string        // the JSON of the peer's claim info
 	Expires time.Duration // remaining lifetime; 0 means no expiry
 }
 
@@ -55,6 +56,7 @@ func (n *Node) sendWatch(kind message.Type, body watchBody) bool {
 func (l *link) permitted(body []byte) {
 	var update struct {
 		Permitted, Permit string
+		Info              json.RawMessage
 		Expires           int64
 	}
 	if json.Unmarshal(body, &update) != nil || update.Permitted == "" {
@@ -65,5 +67,5 @@ func (l *link) permitted(body []byte) {
 		return
 	}
 	expires := loginAnswer{Expires: update.Expires}.lifetime()
-	l.node.emit(Permitted{Peer: peer, Permit: update.Permit, Expires: expires})
+	l.node.emit(Permitted{Peer: peer, Permit: update.Permit, Info: string(update.Info), Expires: expires})
 }

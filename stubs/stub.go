@@ -79,6 +79,7 @@ type Frame struct {
 	Head    []byte // the header, its length field included
 	Payload []byte
 	User    string // the sender's verified user; empty if anonymous
+	Info    []byte // the JSON of that user's claim info, or nil; shared between frames
 
 	Encrypted bool // the frame was relayed with end-to-end encryption, and its sender is not in a node
 }
@@ -165,6 +166,7 @@ type Granted struct{ BulkRelay uint64 }
 // LoggedIn reports the user that the node verified for this runtime, whenever it changes. Empty means anonymous.
 type LoggedIn struct {
 	User  string
+	Info  string // the JSON of the claim info
 	Claim string // the token's claim that has the user, unless that is sub
 }
 

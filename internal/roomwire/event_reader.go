@@ -23,6 +23,7 @@ func readEvent(text []byte, e *Event) error {
 	e.ID = identity[:len(id)]
 	e.Address = identity[len(id):][:len(address)]
 	e.User = identity[len(id)+len(address):]
+	e.Info = r.value(`,"info":`)
 	e.State = r.value(`,"state":`)
 	e.Reason = r.text(`,"reason":"`)
 	e.Reached = r.number(`,"reached":`)

@@ -76,6 +76,9 @@ type LogRequest struct {
 	Whole  bool   `json:"whole,omitempty"`  // the log must never be trimmed
 	User   string `json:"user,omitempty"`   // erase: all entries of this user, in place of Writer and First
 
+	// Outside, for an append, says that the sender is no member. The permission append is then enough.
+	Outside bool `json:"outside,omitempty"`
+
 	LogPosition      // read, snapshot
 	Wait        bool `json:"wait,omitempty"`  // find: wait a while if there is nothing yet
 	Marks       bool `json:"marks,omitempty"` // read: wants LogAnswer.Marks

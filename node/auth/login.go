@@ -60,7 +60,7 @@ func (l *Login) OnEnd(f func(error)) {
 	}
 }
 
-// OnChange sets a function that runs, in its own goroutine, when the user's permissions or names may have changed.
+// OnChange sets a function that runs, in its own goroutine, when the user's permissions, names or info may change.
 func (l *Login) OnChange(f func()) {
 	l.auth.mu.Lock()
 	defer l.auth.mu.Unlock()
@@ -166,7 +166,7 @@ func sameAccess(x, y *grant) bool {
 		return a == b
 	}
 	return a.Name == b.Name && slices.Equal(a.Rights, b.Rights) && slices.Equal(x.names, y.names) &&
-		slices.Equal(a.Names, b.Names) && (a.Names == nil) == (b.Names == nil)
+		slices.Equal(a.Names, b.Names) && (a.Names == nil) == (b.Names == nil) && a.Info == b.Info
 }
 
 func (l *Login) stopExpiry() {

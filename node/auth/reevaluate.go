@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"cmp"
 	"encoding/json"
 
 	"github.com/hyroute/hyroute/node/destinations"
@@ -43,8 +42,7 @@ func (r *Rules) userOfClaims(claims []byte) (*destinations.User, error) {
 		return nil, errMalformed
 	}
 	_ = t.read("iat", &t.issued) // as in verify
-	names := r.verifier.config.Claims
-	if err := cmp.Or(t.readUser(names.User), t.readRights(names.Rights), t.readNames(names.Names)); err != nil {
+	if err := t.describeUser(r.verifier.config.Claims); err != nil {
 		return nil, invalidToken(err.Error())
 	}
 	if err := r.applyClaims(g, t); err != nil {

@@ -20,10 +20,11 @@ type right struct {
 	CreateAddress bool   `json:"createAddress,omitempty"`
 	Manage        bool   `json:"manage,omitempty"`
 	Observe       bool   `json:"observe,omitempty"`
+	Append        bool   `json:"append,omitempty"`
 }
 
 var errRights = errors.New(
-	"rights must be a list of {pattern, type, send, consume, browse, createAddress, manage, observe}")
+	"rights must be a list of {pattern, type, send, consume, browse, createAddress, manage, observe, append}")
 
 // parseRights parses the rights claim. It refuses unknown keys, because a misspelt "type" would grant more than
 // intended. Keys match in any letter case, as some languages capitalize struct fields. Two spellings of one key are
@@ -37,7 +38,8 @@ func parseRights(claim json.RawMessage) ([]destinations.Right, error) {
 	for i, entry := range entries {
 		r := &rights[i]
 		unread := map[string]any{"pattern": &r.Pattern, "type": &r.Type, "send": &r.Send, "consume": &r.Consume,
-			"browse": &r.Browse, "createaddress": &r.CreateAddress, "manage": &r.Manage, "observe": &r.Observe}
+			"browse": &r.Browse, "createaddress": &r.CreateAddress, "manage": &r.Manage, "observe": &r.Observe,
+			"append": &r.Append}
 		for name, value := range entry {
 			name = strings.ToLower(name)
 			if unread[name] == nil || json.Unmarshal(value, unread[name]) != nil {

@@ -225,7 +225,7 @@ func (r *Rules) applyClaims(g *grant, t *verifiedToken) error {
 			return err
 		}
 	}
-	g.user = &destinations.User{Name: t.User, Names: t.Names, Rights: t.Rights, FromToken: true}
+	g.user = &destinations.User{Name: t.User, Names: t.Names, Rights: t.Rights, FromToken: true, Info: t.info}
 	g.expires = t.Expires
 	g.ignored = t.ignored
 	g.signer = t.signer

@@ -26,7 +26,7 @@ type Token struct {
 	KeyID     string
 	Algorithm string // default: HS256, RS256, or that of the key's curve
 
-	Claims     map[string]any      // further claims, for auth.grants and auth.messaging
+	Claims     map[string]any      // further claims: info, and those for auth.grants and auth.messaging
 	ClaimNames destinations.Claims // as in auth.jwt.claims
 }
 

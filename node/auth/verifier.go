@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/base64"
 	"encoding/json"
@@ -9,15 +10,19 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/hyroute/hyroute/node/destinations"
 	"github.com/hyroute/hyroute/node/internal/clientid"
+	"github.com/hyroute/hyroute/runtime/jsontext"
 )
 
 const (
 	maxTokenBytes = 16 << 10
+	maxInfoBytes  = 1 << 10
+	maxInfoDepth  = 32              // leaves room for the messages that contain it
 	clockSkew     = 5 * time.Second // allowed for nbf; expiry is exact
 )
 
@@ -79,6 +84,7 @@ type verifiedToken struct {
 	Token
 	issued  *jwt.NumericDate // nil: unknown
 	claims  object
+	info    string
 	signer  string // the fingerprint of the key
 	ignored error  // why a rights or names claim was ignored as belonging to another application
 }
@@ -125,8 +131,7 @@ func (v *verifier) checkClaims(t *verifiedToken) error {
 	var audiences jwt.ClaimStrings
 	_ = t.read("iat", &t.issued) // a malformed iat counts as missing
 	err := cmp.Or(t.read("exp", &expires), t.read("nbf", &notBefore), t.read("aud", &audiences),
-		t.read("iss", &t.Issuer),
-		t.readUser(v.config.Claims.User), t.readRights(v.config.Claims.Rights), t.readNames(v.config.Claims.Names))
+		t.read("iss", &t.Issuer), t.describeUser(v.config.Claims))
 	if err != nil {
 		return invalidToken(err.Error())
 	}
@@ -175,6 +180,11 @@ func (t *verifiedToken) read(claim string, into any) error {
 	return nil
 }
 
+// describeUser reads the claims that have these names.
+func (t *verifiedToken) describeUser(names destinations.Claims) error {
+	return cmp.Or(t.readUser(names.User), t.readRights(names.Rights), t.readNames(names.Names), t.readInfo(names.Info))
+}
+
 func (t *verifiedToken) readUser(configured string) error {
 	claim := cmp.Or(configured, "sub")
 	var id json.Number
@@ -215,6 +225,26 @@ func (t *verifiedToken) readNames(configured string) error {
 		err = nil
 	}
 	return err
+}
+
+// readInfo reads the claim that other clients see beside the user.
+func (t *verifiedToken) readInfo(configured string) error {
+	claim := cmp.Or(configured, "info")
+	value := t.claims.find(claim)
+	if value == nil || switchedOff(configured) {
+		return nil
+	}
+	var compact bytes.Buffer
+	_ = json.Compact(&compact, value) // it was read from JSON
+	scanner := jsontext.Scanner{JSON: compact.Bytes()}
+	switch {
+	case compact.Len() > maxInfoBytes:
+		return fmt.Errorf("the claim %s has %d bytes of JSON; the limit is %d", claim, compact.Len(), maxInfoBytes)
+	case !utf8.Valid(value) || scanner.Value(maxInfoDepth) != "":
+		return fmt.Errorf("the claim %s must be JSON in UTF-8, at most %d levels deep", claim, maxInfoDepth)
+	}
+	t.info = compact.String()
+	return nil
 }
 
 // switchedOff reports whether a configured claim name is one of the words that the configuration reads as false.

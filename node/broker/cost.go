@@ -53,7 +53,7 @@ func deliveryCost(matched []*Binding) int { return deliveryOverhead + 16*len(mat
 
 func (m *Message) cost() int {
 	rounding := min(max(len(m.Body), len(m.AMQP))/8, 8<<10) // the allocator rounds sizes up
-	cost := messageOverhead + m.size() + rounding + nameCost(m.To) + len(m.Origin) + len(m.User)
+	cost := messageOverhead + m.size() + rounding + nameCost(m.To) + len(m.Origin) + len(m.User) + len(m.Info)
 	if m.failure != nil {
 		cost += copyOverhead + 32*len(m.Headers) + len(m.failure.original.LastValue)
 	}
@@ -62,7 +62,7 @@ func (m *Message) cost() int {
 
 // The functions below give upper bounds for sizes in the journal, in bytes.
 
-func (m *Message) diskSize() int { return m.size() + nameCost(m.To) + len(m.User) }
+func (m *Message) diskSize() int { return m.size() + nameCost(m.To) + len(m.User) + len(m.Info) }
 
 func deliveryDiskSize(matched []*Binding) int {
 	size := 32

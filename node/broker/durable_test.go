@@ -64,7 +64,7 @@ func TestDeadLetterKeepsEveryFieldAndItsOrigin(t *testing.T) {
 		Group: "e", Origin: "f", User: "g", ID: "h", Type: "i", Text: true, QoS: 2, Retain: true, Stored: true,
 		Mandatory: true, Durable: true, BodyInAMQP: true, priority: -2, Timestamp: -5, DeliverAt: 7, AMQP: sections,
 		Expires: time.UnixMilli(1 << 50), Headers: []Header{{"k", "1"}}, Types: []PropertyType{IntProperty},
-		TraceState: "k=v",
+		TraceState: "k=v", Info: `{"role":"teacher"}`,
 	}
 	// A send sets these, or a delivery stores them.
 	unstored := []string{"failure", "Bulk", "arrival", "Repeated", "LastWill"}

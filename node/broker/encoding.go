@@ -34,11 +34,14 @@ func (enc Encoded) AppendTo(b []byte) []byte {
 		e = e.Bytes(m.Body)
 	}
 	e = appendEnvelope(e, m)
-	if m.arrival != 0 || m.TraceState != "" {
+	if m.arrival != 0 || m.TraceState != "" || m.Info != "" {
 		e = e.Int(m.arrival)
 	}
-	if m.TraceState != "" {
+	if m.TraceState != "" || m.Info != "" {
 		e = e.Strings(m.TraceState)
+	}
+	if m.Info != "" {
+		e = e.Strings(m.Info)
 	}
 	return e
 }
@@ -107,8 +110,12 @@ func (enc Encoded) Decode(d *journal.Decoder) {
 	if d.More() {
 		d.Strings(&m.TraceState)
 	}
+	if d.More() {
+		d.Strings(&m.Info)
+	}
 	for letter := m; letter.failure != nil; letter = letter.failure.original {
 		letter.failure.original.TraceState = m.TraceState
+		letter.failure.original.Info = m.Info
 	}
 }
 

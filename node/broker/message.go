@@ -23,6 +23,7 @@ type Message struct {
 	Group         string    // all messages of a group go to the same consumer
 	Origin        string    // identifies the sender's connection
 	User          string    // the sender's verified user; empty if anonymous
+	Info          string    // the JSON of that user's claim info, as it was at the send
 	TraceState    string    // the W3C tracestate of an API call; unlike a header, it reaches only webhooks
 
 	Text   bool  // the body is text

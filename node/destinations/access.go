@@ -87,11 +87,12 @@ func (j JWT) SecretKey(place int) string {
 	return fmt.Sprintf("auth.jwt.secret[%d]", place)
 }
 
-// Claims names the claims that describe a user. Rights and Names may be "off".
+// Claims names the claims that describe a user. All but User may be "off".
 type Claims struct {
 	User   string `yaml:"user"`   // default: sub
 	Rights string `yaml:"rights"` // default: rights
 	Names  string `yaml:"names"`  // default: names
+	Info   string `yaml:"info"`   // default: info
 }
 
 // TLS names the PEM files with which every TCP listener serves TLS.

@@ -22,7 +22,8 @@ type User struct {
 	Names     []string   `yaml:"names"`                // registry names that belong to this user
 	Storage   int        `yaml:"storage" unit:"bytes"` // replaces limits.perUser.storage
 	Limits    UserLimits `yaml:"limits" json:",omitzero"`
-	FromToken bool       `yaml:"-"` // described by a token, not by the configuration
+	FromToken bool       `yaml:"-"`                  // described by a token, not by the configuration
+	Info      string     `yaml:"-" json:",omitzero"` // the token's claim info, as compact JSON
 }
 
 // Right lists a user's permissions for the addresses that match a pattern.
@@ -35,6 +36,7 @@ type Right struct {
 	CreateAddress bool   `yaml:"createAddress"`
 	Manage        bool   `yaml:"manage"`  // purge, requeue and set parameters; moderate rooms
 	Observe       bool   `yaml:"observe"` // join rooms as a read-only member
+	Append        bool   `yaml:"append"`  // append to the logs of rooms, without reading or joining
 }
 
 // Use is an operation on a destination that needs a permission.
@@ -47,6 +49,7 @@ const (
 	Browse  Use = "browse"
 	Manage  Use = "manage"
 	Observe Use = "observe"
+	Append  Use = "append"
 	create  Use = "createAddress"
 )
 
@@ -60,6 +63,8 @@ func (r *Right) allows(use Use) bool {
 		return r.Manage
 	case Observe:
 		return r.Observe
+	case Append:
+		return r.Append
 	case Browse:
 		return r.Browse || r.Consume
 	case create:
@@ -78,6 +83,14 @@ func (u *User) ID() string {
 		return ""
 	}
 	return u.Name
+}
+
+// Details returns Info, or "" for a nil user.
+func (u *User) Details() string {
+	if u == nil {
+		return ""
+	}
+	return u.Info
 }
 
 // allows reports whether a user has a permission for a destination or a whole pattern. A nil user has all permissions.

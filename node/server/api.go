@@ -60,7 +60,7 @@ func (q *queues) startAPI(runtime host.Options) (err error) {
 		Domain: runtime.Domain, Auth: q.services.Auth, Budget: q.services.Budget,
 		Queues: q.native.service, Rooms: q.native.rooms, Logs: rooms.NewAPILogs(q.logs, q.native.rooms),
 		Logouts: q.logouts, Connections: q.services.clients, Objects: q.services.objects,
-		NodeURL: "ws://" + pipeHost + "/ws", Dial: dial,
+		AskForToken: q.services.node.AskForToken, NodeURL: "ws://" + pipeHost + "/ws", Dial: dial,
 	})
 	if err != nil {
 		return err

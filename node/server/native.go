@@ -10,6 +10,7 @@ import (
 	"github.com/hyroute/hyroute/internal/delivery"
 	"github.com/hyroute/hyroute/internal/sleep"
 	"github.com/hyroute/hyroute/node"
+	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/internal/protocol/native"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/node/internal/rooms/roomlog"
@@ -71,6 +72,14 @@ func connectNative(
 	o := roomOptions(s, grace)
 	o.OpensLog = logs.Opens
 	o.Cluster = s.rooms.partitions()
+	started := make(chan struct{})
+	defer close(started)
+	o.HasSecret = func(ctx context.Context, room string) (bool, error) {
+		if <-started; n.rooms == nil {
+			return false, auth.ErrDraining
+		}
+		return n.rooms.HasSecret(ctx, room)
+	}
 	if err = rooms.StartLogs(r, logs, o); err == nil { // first, so that a client that has joined finds the log service
 		n.rooms, err = rooms.Start(r, o)
 	}

@@ -13,6 +13,7 @@ type Envelope struct {
 	To   string // not parsed or canonicalized
 	Body []byte // one JSON object, or empty; shares memory with the input of Parse
 	User string // the sender's verified user, as a node reports it; Append omits it, so it is never passed on
+	Info string // the JSON of that user's claim info, or empty; Append omits it too
 }
 
 // An Error says which field of a message is invalid, and why. Field is "json" if the error is not in a particular

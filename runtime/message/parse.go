@@ -10,8 +10,8 @@ import (
 // maxKeys limits the keys of a message other than those in fieldNames. The parser stores each to detect duplicates.
 const maxKeys = 32
 
-// Parse parses one message. It ignores keys other than id, type, from, to, body and user, and rejects duplicate keys.
-// The error is an *Error. Even then the fields that could be parsed are set, so that the caller can send a response.
+// Parse parses one message. It ignores keys other than id, type, from, to, body, user and info, and rejects duplicate
+// keys. The error is an *Error. Even then the fields that could be parsed are set, so that the caller can respond.
 func Parse(b []byte) (Envelope, error) {
 	p := parser{Scanner: jsontext.Scanner{JSON: b}}
 	if err := p.message(); err != nil {
@@ -80,6 +80,14 @@ func (p *parser) message() error {
 			user, problem := p.Text()
 			if problem == "" {
 				p.envelope.User = string(user.Bytes())
+			}
+			return problem
+		}
+		if string(name) == "info" {
+			start := p.At
+			problem := p.Value(depth)
+			if problem == "" {
+				p.envelope.Info = string(p.JSON[start:p.At])
 			}
 			return problem
 		}

@@ -152,6 +152,28 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
     return client.layers.rooms().join(name, options) as Promise<Room<Untyped>>;
   }
 
+  /**
+   * Adds an entry to a room's log without joining the room. The permission `append` is enough. It waits for a node that
+   * is away, and resolves when the entry is stored. Entries keep the order of the calls. A room with a secret refuses.
+   */
+  async append<Name extends NameIn<App, "rooms">>(room: Name, value: RoomEntry<App, Name>): Promise<void> {
+    const client = this.#client;
+    client.watchPage();
+    await client.layers.rooms().detachedLog(room, undefined, true).appendWith(value, undefined);
+  }
+
+  /**
+   * Calls the token function now, and resolves when the node has accepted the token. Its rights and `info` are then in
+   * force, and rooms and consumers stay open as far as the rights allow. After a failure the old token stays in force.
+   */
+  async renewToken(): Promise<void> {
+    const { login } = this.#client.options.first.stub;
+    if (!login.renewable) throw new HyrouteError("bad-option", "renewToken needs a function as the option token");
+    await this.ready;
+    const failure = await login.renew();
+    if (failure) throw failure;
+  }
+
   /** A queue on the node, by name or URI (`queue:///orders`). An invalid name rejects with `bad-address` on use. */
   queue<Name extends NameIn<App, "queues">>(
     name: Name,

@@ -2,6 +2,7 @@ package rooms
 
 import (
 	"context"
+	"crypto/rand"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
 	"github.com/hyroute/hyroute/host/internal/rooms/stored"
@@ -29,12 +30,26 @@ func OpenLog(ctx context.Context, m *Membership, o stored.Options) (*stored.Log,
 	return l, nil
 }
 
+// Append adds an entry to the log of a room without joining it.
+func (c *Client) Append(ctx context.Context, name string, v stored.Value) error {
+	if err := c.port.Ready(ctx); err != nil { // the runtime's address is final only then
+		return err
+	}
+	alive, end := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer end(nil)
+	defer context.AfterFunc(ctx, func() { end(layer.WaitError(ctx, c.port)) })()
+	return stored.AppendFromOutside(stored.Room{
+		Port: c.port, Name: name, Label: Label(name), ID: c.port.Self().Runtime + "/rooms/" + rand.Text(), Alive: alive,
+		Explain: func(failure error) error { return explain(name, failure, "stored rooms") },
+	}, v)
+}
+
 func storedRoom(m *Membership) stored.Room {
 	view := logView{m}
 	return stored.Room{
 		Port: m.port, Name: m.name, Label: Label(m.name), ID: m.endpoint.Address(), Secret: m.secret, Alive: m.alive,
 		Usable: view.usable, Member: view.member, Recipients: view.recipients,
-		Explain: func(failure error) error { return m.explain(failure, "stored rooms") },
+		Explain: func(failure error) error { return explain(m.name, failure, "stored rooms") },
 	}
 }
 

@@ -20,6 +20,7 @@ const FirstWindow = 4 << 20
 // they are read. The first Read accepts the stream.
 type Incoming struct {
 	From, To, User string
+	Info           []byte
 	Offer          Offer
 	Resumer        Resumer
 

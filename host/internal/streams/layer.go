@@ -203,6 +203,7 @@ func (ly *Layer) linkOf(m *layer.Incoming, packet Packet) *link {
 	link = newLink(ly, key, m.To, m.From, offer)
 	link.peer = m.Peer
 	stream := newIncoming(link, m.User)
+	stream.Info = m.Info
 	added := ly.add(link)
 	if added {
 		link.keepAlive()

@@ -41,6 +41,7 @@ type ListedMember struct {
 	ID       string          `json:"id"`
 	Address  string          `json:"address"`
 	User     string          `json:"user,omitempty"`
+	Info     json.RawMessage `json:"info,omitempty"`
 	State    json.RawMessage `json:"state"`
 	ReadOnly bool            `json:"readOnly"`
 }
@@ -88,7 +89,7 @@ func (s *Service) Broadcast(
 	}
 	r, err := s.call(ctx, &call{
 		Do: doBroadcast, Room: name, Member: s.feeder.runtime.URL() + apiPath, User: login.User().ID(),
-		Body: roomwire.AppendMessage(nil, form, value),
+		Info: login.User().Details(), Body: roomwire.AppendMessage(nil, form, value),
 	})
 	if err != nil {
 		return 0, err
@@ -163,7 +164,7 @@ func (r *room) serveAPICall(q *call, reached chan<- bool) (answer result, err er
 	case doMembers:
 		answer.Members = make([]ListedMember, len(r.members))
 		for i, m := range r.members {
-			answer.Members[i] = ListedMember{m.id, m.address, m.user, m.state, m.terms.ReadOnly}
+			answer.Members[i] = ListedMember{m.id, m.address, m.user, []byte(m.info), m.state, m.terms.ReadOnly}
 			if hasSecret(m) {
 				answer.Members[i].State = nil
 			}
@@ -188,7 +189,7 @@ func (r *room) serveAPICall(q *call, reached chan<- bool) (answer result, err er
 		case answer.Count == 0 && r.partition.wait(r.name) > 0:
 			err = errReturning
 		default:
-			err = r.postAPIBroadcast(q.Member, q.User, q.Body, reached)
+			err = r.postAPIBroadcast(q, reached)
 		}
 	default:
 		err = errors.ErrUnsupported
@@ -199,21 +200,21 @@ func (r *room) serveAPICall(q *call, reached chan<- bool) (answer result, err er
 // postAPIBroadcast queues an API client's broadcast. Members accept batches only from senders on their member list, so
 // a single entry adds the client to the list, carries the batch, and removes the client again. The first value sent on
 // reached says whether any member acknowledged the entry.
-func (r *room) postAPIBroadcast(id, user string, body []byte, reached chan<- bool) error {
+func (r *room) postAPIBroadcast(q *call, reached chan<- bool) error {
 	if slices.ContainsFunc(r.members, hasSecret) {
 		return errSecret
 	}
-	if err := r.admitBatch(len(body), r.unreached); err != nil {
+	if err := r.admitBatch(len(q.Body), r.unreached); err != nil {
 		return err
 	}
 	r.recovery.start() // keeps the message for members that may still return
 	r.service.rooms[r.name] = r
 	defer r.deleteIfEmpty()
 	number := r.list.newMark(r)
-	batch := roomwire.Batch{Seq: 1, View: number, Body: body}
+	batch := roomwire.Batch{Seq: 1, View: number, Body: q.Body}
 	listing := roomwire.Event{
-		Type: roomwire.Present, Number: number, ID: id, Address: id, User: user, Guest: true,
-		State: json.RawMessage("null"),
+		Type: roomwire.Present, Number: number, ID: q.Member, Address: q.Member, User: q.User, Guest: true,
+		Info: []byte(q.Info), State: json.RawMessage("null"),
 	}
 	leave := roomwire.Event{Type: roomwire.Left, Number: number, Reason: roomwire.ReasonLeft, Mark: number}
 	e := r.newEntry(slices.Concat(listing.Record(), batch.Record(number), leave.Record()), len(r.members))

@@ -2,6 +2,7 @@ package rooms
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -38,10 +39,10 @@ func (l *APILogs) List(login *auth.Login, f Filter, after string) iter.Seq[rooml
 	})
 }
 
-// An Appended says where an API client's entry is.
+// An Appended says where an API client's entry is. It is empty for a client that may not read the log.
 type Appended struct {
-	ID       string `json:"id"`
-	Position string `json:"position"`
+	ID       string `json:"id,omitempty"`
+	Position string `json:"position,omitempty"`
 }
 
 // An APIEntry is what an API client appends.
@@ -69,7 +70,7 @@ func (l *APILogs) Append(
 		q.Writer = namedWriter(user, e.Writer)
 		q.First = e.Number
 		l.store.AwaitEntry(ctx, &roomwire.LogRequest{Room: name, Writer: q.Writer, First: q.First - 1})
-		err = afterWait(ctx, login, name, l.rooms.mayBroadcast)
+		err = afterWait(ctx, login, name, l.rooms.gate.mayAppend)
 	}
 	if err != nil {
 		return func() (Appended, error) { return Appended{}, err }
@@ -86,9 +87,11 @@ func (l *APILogs) Append(
 		err = l.compareRepeat(q, entry, e.Reserve)
 	}
 	stored := l.confirm(err)
-	return func() (Appended, error) {
-		return Appended{id, roomwire.FormatPosition(answer.LogPosition, nil)}, <-stored
+	var place Appended
+	if l.rooms.gate.mayRead(login, name) == nil {
+		place = Appended{id, roomwire.FormatPosition(answer.LogPosition, nil)}
 	}
+	return func() (Appended, error) { return place, <-stored }
 }
 
 // compareRepeat refuses an entry if the log has another value under its number.
@@ -126,11 +129,11 @@ func afterWait(ctx context.Context, login *auth.Login, name string, may func(*au
 // admitAppend checks that an API client may append. If the room has no log yet, it also checks that no member uses a
 // secret: the first append fixes a log's secret, so this append could lock the members out.
 func (l *APILogs) admitAppend(ctx context.Context, login *auth.Login, q *roomwire.LogRequest, size int) error {
-	if err := admitAPICall(login, q.Room, size, l.rooms.mayBroadcast); err != nil {
+	if err := admitAPICall(login, q.Room, size, l.rooms.gate.mayAppend); err != nil {
 		return err
 	}
 	if q.Whole {
-		if err := l.rooms.gate.mayReshape(login, q.Room); err != nil {
+		if err := cmp.Or(l.rooms.mayBroadcast(login, q.Room), l.rooms.gate.mayReshape(login, q.Room)); err != nil {
 			return err
 		}
 	}

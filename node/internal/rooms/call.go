@@ -38,6 +38,7 @@ type call struct {
 	Room   string `json:"room,omitzero"`   // for doList, the name after which the list begins
 	Member string `json:"member,omitzero"` // the member to remove, or the API client's own ID
 	User   string `json:"user,omitzero"`
+	Info   string `json:"info,omitzero"`
 	Body   []byte `json:"body,omitzero"`
 
 	// For doJoin, Member is the sender and Body its request. These fields are those of the redirect.

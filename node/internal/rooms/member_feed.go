@@ -154,6 +154,7 @@ func (f *memberFeed) Welcome(number uint64, key []byte) []byte {
 	wait := m.room.partition.wait(m.room.name).Milliseconds()
 	e := roomwire.Event{Type: roomwire.Welcome, Number: m.number, User: m.user, Wait: wait, Terms: m.terms}
 	e.Secrets, e.Hosts = true, true // protocol(1)
+	e.Info = []byte(m.info)
 	e.Feed = number
 	e.Key = hex.EncodeToString(key)
 	return e.Record()

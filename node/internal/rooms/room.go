@@ -160,15 +160,19 @@ func (r *room) setState(m *member, state json.RawMessage) {
 	r.announce(e, m)
 }
 
-// setTerms tells a member its new terms. If it has gained or lost the permission to send, the others are told too.
+// setTerms tells a member its new terms and info. The others are told of the info, and of the permission to send.
 func (r *room) setTerms(m *member, terms roomwire.Terms) {
 	before := m.terms
 	m.terms = terms
-	if terms == before {
+	user := m.login.User()
+	newInfo := user.Details() != m.info && user.ID() == m.user
+	if newInfo {
+		m.info = user.Details()
+	} else if terms == before {
 		return
 	}
-	r.tell(m, roomwire.Event{Type: roomwire.NewTerms, Terms: terms})
-	if terms.ReadOnly != before.ReadOnly {
+	r.tell(m, roomwire.Event{Type: roomwire.NewTerms, Info: []byte(m.info), Terms: terms})
+	if newInfo || terms.ReadOnly != before.ReadOnly {
 		m.describe(m.state)
 		r.announce(r.newEntry(m.record, len(r.members)), m) // no state supersedes it, so it stays ahead of later batches
 		r.hosting.review(r)

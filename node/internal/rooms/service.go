@@ -39,7 +39,9 @@ type Options struct {
 	MaxMembers int           // per room; default 2,048
 	// OpensLog reports whether a room has a log whose secret has this check value. It may be nil.
 	OpensLog func(room, check string) bool
-	Observer Observer // may be nil
+	// HasSecret is Service.HasSecret. StartLogs needs it for appends from outside a room.
+	HasSecret func(ctx context.Context, room string) (bool, error)
+	Observer  Observer // may be nil
 	// Feeds writes to the members' sockets. If it is nil, all packets go through sessions.
 	Feeds *fanout.Hub
 	// Connections has the windows that these feeds share with those of other services. It may be nil.

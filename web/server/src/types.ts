@@ -40,6 +40,7 @@ export interface Right {
   createAddress?: boolean;
   manage?: boolean;
   observe?: boolean;
+  append?: boolean;
 }
 
 /** The ports of the listeners that `flags` turned on. */

@@ -44,6 +44,7 @@ const publishOptions: OptionNames<PublishOptions & Delivered> = {
   body: false,
   redelivered: false,
   user: false,
+  info: false,
   text: false,
 };
 const requestOptions: OptionNames<QueueRequestOptions> = { ...publishOptions, timeout: true };

@@ -4,6 +4,7 @@ import type { Bytes } from "./bytes.ts";
 export interface Source {
   readonly peer?: string | undefined;
   readonly user?: string | undefined;
+  readonly info?: unknown;
   /** The peer runs inside a node, as the sender of an HTTP call does. */
   readonly inNode?: boolean | undefined;
 }

@@ -8,6 +8,8 @@ export interface Json {
   to: string;
   /** The sender's user, added by the node. */
   user?: string | undefined;
+  /** The claim `info` of that user. */
+  info?: unknown;
   body?: Readonly<Record<string, unknown>> | undefined;
 }
 
@@ -33,6 +35,7 @@ export function readJson(text: string): Json | string {
     from: value["from"] as string,
     to: value["to"] as string,
     user: readUser(value["user"]),
+    info: value["info"],
     body: value["body"] as Record<string, unknown> | undefined,
   };
 }

@@ -82,6 +82,9 @@ export class Message<T = any, Response = any, Progress = any> {
   /** The sender's user, as verified by this runtime's node; undefined for an anonymous sender. */
   readonly user: string | undefined;
 
+  /** The claim `info` of that user's token, such as a name or a role. It is shared, so do not modify it. */
+  readonly info: Untyped;
+
   /** True if no node could read it: it was encrypted end to end, or is local. */
   readonly encrypted: boolean;
 
@@ -100,6 +103,7 @@ export class Message<T = any, Response = any, Progress = any> {
     this.code = code;
     this.wantsReply = id !== undefined && code === undefined;
     this.user = envelope.source?.user;
+    this.info = envelope.source?.info;
     this.encrypted = envelope.encrypted;
     this.#id = id;
     this.#envelope = envelope;

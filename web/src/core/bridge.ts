@@ -249,7 +249,7 @@ export class Bridge implements Performer {
     const json = this.#json.take(effect.json)?.json;
     if (json)
       this.#dispatcher.receive(
-        { delivery, from, to, at, path, source: { user: json.user }, plain: true, encrypted: false },
+        { delivery, from, to, at, path, source: { user: json.user, info: json.info }, plain: true, encrypted: false },
         contentOf(json),
       );
     else this.deliver(delivery, session, session ? effect.first : effect.msg, effect.last, path, from, to, at);

@@ -22,10 +22,15 @@ export function tokenSource(token: Token | undefined, freshToken?: Exclude<Token
   return typeof token === "function" ? (fresh) => ((fresh && freshToken) || token)() : token;
 }
 
+/** Undefined if the node has accepted a token. */
+type Outcome = HyrouteError | undefined;
+
 /** The login at one node: supplies a token for each connection, and replaces it before it expires. */
 export class Login {
   /** The user that the node verified. */
   user: string | undefined;
+  /** The claim `info` of the token in force. */
+  info: unknown;
   /** The user whose tokens alone are used. */
   readonly owner: User;
   readonly #token: TokenSource | undefined;
@@ -36,7 +41,9 @@ export class Login {
   #expires = 0;
   #submit: ((token: string) => void) | undefined;
   #warnedIgnored = false;
-  #waiting: (() => void)[] = [];
+  // For each token that the node has yet to answer, in their order.
+  readonly #waiting: ((outcome: Outcome) => void)[] = [];
+  #latest: Promise<Outcome> | undefined;
   // These number the calls of the token function, so that a slow one cannot replace a newer token.
   #asked = 0;
   #submitted = 0;
@@ -86,8 +93,11 @@ export class Login {
   }
 
   /** Gives the node a fresh token, which may carry a newly granted permission. */
-  renew(): Promise<void> {
-    return waitAtMost(renewalLimit, this.#refresh(true));
+  async renew(): Promise<Outcome> {
+    let outcome: Outcome = new HyrouteError("no-answer", "the token function or the node took over 10 s");
+    const answered = this.#refresh(true).then((result) => (outcome = result));
+    await waitAtMost(renewalLimit, answered);
+    return outcome;
   }
 
   /** The node accepted a connection. `submit` sends a new token on it. */
@@ -101,14 +111,18 @@ export class Login {
 
   /** Takes the node's answer to a token. */
   answered(answer: Json): void {
-    this.#release();
+    const settle = this.#waiting.shift();
     if (answerCode(answer) !== 200) {
-      this.#warn({ code: "token", text: `the node refused the new token: ${answerText(answer)}` });
+      const text = `the node refused the new token: ${answerText(answer)}`;
+      this.#warn({ code: "token", text });
+      settle?.(new HyrouteError("unauthorized", text));
       return;
     }
-    const { user, userClaim = "sub", tokenExpires } = answer.body ?? {};
+    settle?.(undefined);
+    const { user, info, userClaim = "sub", tokenExpires } = answer.body ?? {};
     this.owner.identifyBy(String(userClaim));
     this.user = readUser(user);
+    this.info = info;
     clearTimeout(this.#timer);
     if (!this.renewable || typeof tokenExpires !== "number") return;
     this.#expires = Date.now() + tokenExpires;
@@ -118,7 +132,7 @@ export class Login {
   /** The connection ended. */
   closed(): void {
     this.#submit = this.#first = undefined;
-    this.#release();
+    for (const settle of this.#waiting.splice(0)) settle(notConnected());
     clearTimeout(this.#timer);
   }
 
@@ -131,22 +145,25 @@ export class Login {
   }
 
   /** Resolves when the node has answered, or cannot. */
-  async #refresh(...fresh: [true?]): Promise<void> {
+  async #refresh(...fresh: [true?]): Promise<Outcome> {
     const call = ++this.#asked;
     try {
       const token = await this.token(...fresh);
-      if (!token || !this.#submit || call < this.#submitted) return;
+      if (!token || !this.#submit) return notConnected();
+      if (call < this.#submitted) return this.#latest;
       this.#submitted = call;
+      this.#latest = new Promise((resolve) => this.#waiting.push(resolve));
       this.#submit(token);
-      await new Promise<void>((resolve) => this.#waiting.push(resolve));
+      return this.#latest;
     } catch (cause) {
       this.#warn({ code: "token", text: messageOf(cause), cause });
+      return cause as HyrouteError;
     }
   }
+}
 
-  #release(): void {
-    for (const resolve of this.#waiting.splice(0)) resolve();
-  }
+function notConnected(): HyrouteError {
+  return new HyrouteError("no-message-node", "the node is away; the next connection gets a new token");
 }
 
 function noToken(cause: unknown): HyrouteError {

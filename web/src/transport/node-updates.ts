@@ -30,9 +30,9 @@ export function applyAllowance(json: Json, owner: UpdateHooks): void {
 
 /** Applies news of a peer's login or permission. */
 export function applyPeerUpdate({ body = {} }: Json, owner: UpdateHooks, relay: Relay | undefined): void {
-  const { handle, peer, user, inNode, revoked, permitted } = body;
+  const { handle, peer, user, info, inNode, revoked, permitted } = body;
   if (permitted) owner.permitted?.(body);
   if (typeof peer !== "string") return;
   if (revoked) owner.revoked?.(peer);
-  else relay?.identify(handle as number, { peer, user: owner.home ? readUser(user) : undefined, inNode: !!inNode });
+  else relay?.identify(handle as number, { peer, ...(owner.home && { user: readUser(user), info }), inNode: !!inNode });
 }

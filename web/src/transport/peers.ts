@@ -1,7 +1,7 @@
 import type { Bytes } from "../base/bytes.ts";
 import { after, now } from "../base/clock.ts";
 import type { Warning } from "../base/errors.ts";
-import type { Payload } from "../base/held.ts";
+import type { Payload, Source } from "../base/held.ts";
 import { readIceServers } from "./ice-servers.ts";
 import type { Identity } from "../base/identity.ts";
 import type { Event, Status } from "../base/lines.ts";
@@ -48,8 +48,8 @@ interface Peer {
   /** Sends on `stub`, and on further connections for bulk data. */
   connections: ParallelConnections;
   peer: string;
-  /** From the peer's offer or answer. */
-  user?: string | undefined;
+  /** From the peer's offer or answer, and then from its permits. */
+  source: Source;
   attempt: number;
   /** A signed goodbye, for when the page has no time to sign one. */
   bye: string | undefined;
@@ -127,7 +127,7 @@ export class Peers {
     const early = this.signalling.takeEarly(peer, attempt);
     const there = this.#peers.get(number);
     if (there) return there.stub.repeat();
-    const entry = this.#make(number, peer, attempt, early.user);
+    const entry = this.#make(number, peer, attempt, early.sender);
     const { stub, log } = entry;
     log.received([early.offer, ...early.candidates].join("\n"));
     entry.connections.described(early.offer);
@@ -200,7 +200,7 @@ export class Peers {
     await this.#partings;
   }
 
-  #make(number: number, peer: string, attempt: number, user?: string): Peer {
+  #make(number: number, peer: string, attempt: number, sender?: Source): Peer {
     const log = new AttemptLog();
     const { RTCPeerConnection, push, warn } = this.#options;
     const connections = new ParallelConnections({
@@ -208,9 +208,9 @@ export class Peers {
       configuration: () => this.#configuration(),
       stub: number,
       push: (event, payload?: Payload) => {
-        if (payload) payload.source = { peer, user: entry.user };
+        if (payload) payload.source = entry.source;
         if (event.verb === "stub-changed") this.#changed(entry, event.status, event.reason);
-        if (event.verb === "stub-changed" && event.status === "live") this.permits.opened(number, peer, entry.user);
+        if (event.verb === "stub-changed" && event.status === "live") this.permits.opened(number, peer, entry);
         if (event.verb === "stub-changed" && event.status === "disconnected") this.permits.closed(number, peer);
         push(event, payload);
         if (event.verb === "stub-changed" && (event.status === "failed" || event.status === "disconnected")) this.#peers.delete(number);
@@ -223,7 +223,7 @@ export class Peers {
       pathFound: () => (log.pathFound = true),
       warn,
     }, this.#parallelLimits);
-    const entry: Peer = { stub: connections.first, connections, peer, user, attempt, bye: undefined, log };
+    const entry: Peer = { stub: connections.first, connections, peer, source: { ...sender, peer }, attempt, bye: undefined, log };
     this.#peers.set(number, entry);
     return entry;
   }
@@ -281,7 +281,7 @@ export class Peers {
     return undefined;
   }
 
-  #describe(peer: string, attempt: number, kind: string, value: string, user?: string): boolean {
+  #describe(peer: string, attempt: number, kind: string, value: string, sender?: Source): boolean {
     const entry = this.#find(peer, attempt);
     if (!entry) return false;
     if (kind === "extra") {
@@ -289,7 +289,7 @@ export class Peers {
       return true;
     }
     if (kind === "answer") {
-      entry.user = user;
+      entry.source = { ...sender, peer };
       entry.connections.described(value);
     }
     entry.log.received(value);

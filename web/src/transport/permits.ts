@@ -1,5 +1,6 @@
 import { domainOf } from "../base/address.ts";
 import { after } from "../base/clock.ts";
+import type { Source } from "../base/held.ts";
 
 // After a reconnect, a direct connection stays open for this many ms without the node's confirmation.
 const confirmTime = 4000;
@@ -20,7 +21,7 @@ export interface PermitsOptions {
 interface Permit {
   stub: number;
   peer: string;
-  user: string;
+  connection: { source: Source };
   /** Of the node that confirms it. */
   domain: string;
   /** The node's last answer. */
@@ -41,10 +42,10 @@ export class Permits {
   }
 
   /** Takes a direct connection that is live. The peer's signals have just passed a node, so no deadline applies. */
-  opened(stub: number, peer: string, user = ""): void {
+  opened(stub: number, peer: string, connection: Permit["connection"]): void {
     this.#byPeer.get(peer)?.cancelTimer?.();
-    const permit: Permit = { stub, peer, user, domain: this.#options.domain };
-    if (!user && this.#options.hasNode(domainOf(peer))) {
+    const permit: Permit = { stub, peer, connection, domain: this.#options.domain };
+    if (!connection.source.user && this.#options.hasNode(domainOf(peer))) {
       permit.domain = domainOf(peer); // the own node may never have seen this peer
     }
     this.#byPeer.set(peer, permit);
@@ -72,17 +73,18 @@ export class Permits {
   }
 
   /** Takes the body of a node's confirmation. */
-  confirmed(domain: string, { permitted, permit: text, expires }: Record<string, unknown>): void {
+  confirmed(domain: string, { permitted, permit: text, info, expires }: Record<string, unknown>): void {
     const permit = this.#byPeer.get(permitted as string);
     if (permit?.domain !== domain) return;
     permit.text = String(text);
+    if (domain === this.#options.domain) permit.connection.source = { ...permit.connection.source, info };
     permit.cancelTimer?.();
     if (typeof expires === "number") permit.cancelTimer = after(expires, () => this.#ask(permit), true);
   }
 
   /** Returns whether the node will answer. */
-  #ask({ domain, peer, user, text }: Permit): boolean {
+  #ask({ domain, peer, connection, text }: Permit): boolean {
     const own = domain === this.#options.domain; // only the own node tells a runtime of users
-    return this.#options.send(domain, "subscribe", { peer, user: own ? user : undefined, permit: text });
+    return this.#options.send(domain, "subscribe", { peer, user: own ? (connection.source.user ?? "") : undefined, permit: text });
   }
 }

@@ -56,7 +56,7 @@ export class Signalling {
     const read = readSignal(json, this.#runtime, this.#identity); // while those before are still being read
     this.#taking = this.#taking.then(async () => {
       const signal = await read;
-      const fault = typeof signal === "string" ? signal : takeSignal(signal, this.#hooks, (peer, attempt) => this.#keep(peer, attempt), json.user);
+      const fault = typeof signal === "string" ? signal : takeSignal(signal, this.#hooks, (peer, attempt) => this.#keep(peer, attempt), { user: json.user, info: json.info });
       this.#queued--;
       if (fault) this.#drop(fault);
     });

@@ -1,4 +1,5 @@
 import { readAddress } from "../base/address.ts";
+import type { Source } from "../base/held.ts";
 import type { Identity } from "../base/identity.ts";
 import type { Json } from "../base/json.ts";
 import { verifySignal, type Signal } from "../base/signature.ts";
@@ -8,8 +9,8 @@ import type { Event } from "../base/lines.ts";
 /** Session descriptions and candidates that came before there was a peer connection to give them to. */
 export interface Early {
   offer: string | undefined;
-  /** The verified user of the offer's sender. */
-  user?: string | undefined;
+  /** The verified user and info of the offer's sender. */
+  sender?: Source | undefined;
   candidates: string[];
 }
 
@@ -19,7 +20,7 @@ export interface SignallingHooks {
   /** Send this to the node that reaches the peer. */
   send(peer: string, text: string): void;
   /** What a verified peer says of its paths, for the connection of that attempt. False: there is none (yet). */
-  describe(peer: string, attempt: number, kind: string, value: string, user?: string): boolean;
+  describe(peer: string, attempt: number, kind: string, value: string, sender?: Source): boolean;
   warn(warning: Warning): void;
 }
 
@@ -40,7 +41,7 @@ export async function readSignal(json: Json, runtime: string, identity: Identity
 /** Tells the hooks of a signal. What is early for its attempt goes to what `keep` gives. Returns why it is dropped, if it is. */
 export function takeSignal(
   { from: peer, kind, attempt, value }: Signal, hooks: SignallingHooks, keep: (peer: string, attempt: number) => Early,
-  user: string | undefined,
+  sender: Source,
 ): string | undefined {
   switch (kind) {
     case "refuse":
@@ -49,14 +50,14 @@ export function takeSignal(
       hooks.push({ verb: "signal-received", peer, kind, attempt });
       return undefined;
     case "offer":
-      Object.assign(keep(peer, attempt), { offer: value, user });
+      Object.assign(keep(peer, attempt), { offer: value, sender });
       hooks.push({ verb: "signal-received", peer, kind, attempt });
       return undefined;
     case "answer":
     case "reoffer":
     case "reanswer":
     case "extra":
-      hooks.describe(peer, attempt, kind, value, user);
+      hooks.describe(peer, attempt, kind, value, sender);
       return undefined;
     case "candidate": {
       if (hooks.describe(peer, attempt, kind, value)) return undefined;

@@ -55,6 +55,7 @@ const (
 	TopicRequests
 	TopicStream
 	Outdated
+	RenewToken
 )
 
 const (

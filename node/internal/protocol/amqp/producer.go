@@ -176,6 +176,7 @@ func (l *producerLink) prepare(raw []byte, parsed *codec.Message) (s send, err e
 		return s, err
 	}
 	s.message.Origin = c.origin
+	s.message.Info = c.login.User().Details()
 	if s.message.Durable {
 		c.server.warnNotStored("an AMQP client sent a durable message")
 	}

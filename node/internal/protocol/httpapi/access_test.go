@@ -23,7 +23,7 @@ var allCalls = []string{
 	"POST send/alice", "POST request/alice", "POST queues/a", "POST topics/a",
 	"POST rooms/a/broadcast", "GET rooms/a/members", "DELETE rooms/a/members/x",
 	"GET rooms", "GET logs", "GET logs/a", "POST logs/a", "DELETE logs/a", "DELETE log-entries/a?user=u",
-	"GET users", "POST users/a/send", "POST users/a/logout",
+	"GET users", "POST users/a/send", "POST users/a/logout", "POST users/a/renew",
 }
 
 func TestEveryCallNeedsAValidToken(t *testing.T) {

@@ -76,7 +76,7 @@ func TestACallIsNotPerformedIfItsKeyCannotBeStored(t *testing.T) {
 
 func TestAKeyDoesNotKeepAFullDiskFromDeletingOrLoggingOut(t *testing.T) {
 	for _, r := range routes {
-		logout := strings.HasSuffix(r.pattern, "/logout")
+		logout := strings.HasSuffix(r.pattern, "/logout") || strings.HasSuffix(r.pattern, "/renew")
 		if !logout && r.method != http.MethodDelete {
 			continue
 		}

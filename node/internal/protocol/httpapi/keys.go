@@ -170,7 +170,7 @@ func (t *keyTable) begin(o *outcome, c *call) *response {
 	reserve := c.route.atomic || c.route.removes()
 	ticket, err := t.admission.Admit(journal.Request{QuotaKey: o.quotaKey(), Disk: keyCost, Reserve: reserve})
 	switch {
-	case err != nil && c.route.pattern == logoutPattern: // proceed: a repeated logout is better than none
+	case err != nil && c.route.endsAccess(): // proceed: a repeated logout is better than none
 	case err != nil:
 		return refused(503, problem{Reason: "disk-full", Text: "the node has no disk space for the " + keyHeader})
 	case c.route.atomic:

@@ -16,6 +16,7 @@ const (
 	askPattern    = "queue-requests/{name}"
 	logPattern    = "logs/{room}"
 	logoutPattern = "users/{user}/logout"
+	renewPattern  = "users/{user}/renew"
 	batchPattern  = "batch"
 )
 
@@ -71,6 +72,7 @@ var routes = []route{
 	{http.MethodGet, "users", paged, 0, false, (*Service).listUsers},
 	{http.MethodPost, "users/{user}/send", waiting, maxMessage, false, await((*Service).sendToUser)},
 	{http.MethodPost, logoutPattern, nil, 0, false, (*Service).logOut},
+	{http.MethodPost, renewPattern, nil, 0, false, (*Service).renewTokens},
 	{method: http.MethodGet, pattern: "openapi.json"},
 }
 
@@ -80,7 +82,9 @@ func await(begin func(*Service, *call) pending) func(*Service, *call) *response 
 }
 
 // removes reports whether the operation frees space or ends access, which must work on a full disk.
-func (r *route) removes() bool { return r.method == http.MethodDelete || r.pattern == logoutPattern }
+func (r *route) removes() bool { return r.method == http.MethodDelete || r.endsAccess() }
+
+func (r *route) endsAccess() bool { return r.pattern == logoutPattern || r.pattern == renewPattern }
 
 // methods lists the HTTP methods that have an operation at the route's path.
 func (r *route) methods() string {

@@ -13,6 +13,7 @@ import (
 	"github.com/hyroute/hyroute/node/internal/protocol/native"
 	"github.com/hyroute/hyroute/node/internal/rooms"
 	"github.com/hyroute/hyroute/node/internal/workers"
+	"github.com/hyroute/hyroute/runtime/address"
 	"github.com/hyroute/hyroute/stubs"
 )
 
@@ -31,6 +32,8 @@ type Options struct {
 	Rooms   *rooms.Service
 	Logs    *rooms.APILogs
 	Logouts *logouts.Store
+	// AskForToken asks a runtime to replace its login token.
+	AskForToken func(address.Address)
 	// Connections lists the clients of all nodes.
 	Connections *connections.Directory
 	// Objects knows the listening Durable Objects of all nodes.

@@ -47,6 +47,7 @@ func (p *publisher) send(name string, m *broker.Message, user *destinations.User
 		m.To = t.to
 		m.Mandatory = t.adopted
 		m.User = user.ID()
+		m.Info = user.Details()
 		switch {
 		case t.to.Host == "" || p.await == nil:
 			err = p.stage(m)

@@ -122,7 +122,7 @@ func (a *answers) post(c *call) bool {
 	}
 	// The head has only strings, integers and booleans.
 	head, _ := json.Marshal(message.DestinationDelivery{
-		From: a.replyTo, User: m.User, Properties: nativewire.Properties(m),
+		From: a.replyTo, User: m.User, Info: []byte(m.Info), Properties: nativewire.Properties(m),
 	})
 	head = append(head, '\n')
 	encoded := len(head) + len(m.Body)

@@ -44,7 +44,8 @@ func (r *request) page(from address.Destination) (answer message.DestinationAnsw
 	answer.Position = at[:]
 	for _, m := range page {
 		queued := message.QueuedMessage{
-			From: m.To.String(), User: m.User, Size: len(m.Body), Body: m.Body, Properties: nativewire.Properties(m),
+			From: m.To.String(), User: m.User, Info: []byte(m.Info), Size: len(m.Body), Body: m.Body,
+			Properties: nativewire.Properties(m),
 		}
 		if r.Pull != nil {
 			queued.Transit = nativewire.Transit(m, 1)

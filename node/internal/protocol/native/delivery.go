@@ -116,6 +116,7 @@ func (s *sessionSender) head(t transmission, d *broker.Delivery) []byte {
 	}
 	head, err := json.Marshal(message.DestinationDelivery{
 		Delivery: t.number, Epoch: s.cons.epoch, From: m.To.String(), User: m.User, Redelivered: d.Again || t.repeat,
+		Info:       []byte(m.Info),
 		Properties: p, Follows: t.follows, Receipt: s.receipts != noReceipts, LeaseEnd: s.leaseEnd(),
 		Revision: s.marks[t.number], Expires: s.cons.expiry.expiryOf(m),
 		Retains: m.Retain && s.cons.notesRetained.Load(),

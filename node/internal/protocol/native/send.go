@@ -143,6 +143,7 @@ func (r *request) message() (*broker.Message, error) {
 		return nil, err
 	}
 	m.Origin = r.runtime.String()
+	m.Info = user.Details()
 	m.TraceState = r.traceState
 	m.Expires = nativewire.Expiry(r.TTL)
 	if !r.heldAt.IsZero() && !m.Expires.IsZero() {

@@ -74,14 +74,15 @@ func (all *topicFeeds) encode(key encoding) *feed.Item {
 	if item := all.encoded[key]; item != nil {
 		return item
 	}
-	head, _ := json.Marshal(struct { // it has only strings, integers and booleans
-		From        string `json:"from"`
-		User        string `json:"user,omitempty"`
-		Redelivered bool   `json:"redelivered,omitempty"`
-		Revision    uint64 `json:"revision,omitempty"`
-		Expires     int64  `json:"expires,omitempty"`
+	head, _ := json.Marshal(struct { // the info is valid JSON, and nothing else can fail
+		From        string          `json:"from"`
+		User        string          `json:"user,omitempty"`
+		Info        json.RawMessage `json:"info,omitempty"`
+		Redelivered bool            `json:"redelivered,omitempty"`
+		Revision    uint64          `json:"revision,omitempty"`
+		Expires     int64           `json:"expires,omitempty"`
 		message.Properties
-	}{m.To.String(), m.User, key.again, key.revision, key.expires, nativewire.Properties(m)})
+	}{m.To.String(), m.User, []byte(m.Info), key.again, key.revision, key.expires, nativewire.Properties(m)})
 	if all.encoded == nil {
 		all.encoded = map[encoding]*feed.Item{}
 	}

@@ -126,7 +126,7 @@ func Size(m *broker.Message) int {
 // escape one byte of text as six, and base64 adds a third.
 func MaxSize(m *broker.Message) int {
 	const fixed = 4 << 10
-	return fixed + 6*(HeadSize(m)+len(m.User)) + (len(m.AMQP)+len(m.Body))/3*4
+	return fixed + 6*(HeadSize(m)+len(m.User)+len(m.Info)) + (len(m.AMQP)+len(m.Body))/3*4
 }
 
 // HeadSize estimates the encoded size of the variable parts of Properties.

@@ -149,6 +149,7 @@ func (c *connection) send(f *Frame) error {
 	}
 	m.Mandatory = r.adopted
 	m.User = r.user.ID()
+	m.Info = r.user.Details()
 	t, err := c.transaction(f, size+32*len(f.Headers))
 	if err != nil {
 		return err

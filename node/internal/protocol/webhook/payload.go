@@ -16,13 +16,14 @@ import (
 )
 
 // An envelope is the request body for a client's message. The signature covers no custom HTTP headers, so everything
-// that a backend must trust is in the body. A sender controls only the fields after User.
+// that a backend must trust is in the body. A sender controls only the fields after Info.
 type envelope struct {
 	Type      string `json:"type"`
 	Timestamp string `json:"timestamp,omitempty"`
 	Data      struct {
 		Destination   string            `json:"destination"`
 		User          string            `json:"user,omitempty"`
+		Info          json.RawMessage   `json:"info,omitempty"`
 		ContentType   string            `json:"contentType,omitempty"`
 		Headers       map[string]string `json:"headers,omitempty"`
 		ReplyTo       string            `json:"replyTo,omitempty"`
@@ -52,6 +53,7 @@ func payload(d *broker.Delivery, resolver *destinations.Resolver) (id string, bo
 	data := &e.Data
 	data.Destination = to.String()
 	data.User = m.User
+	data.Info = []byte(m.Info)
 	data.ContentType = m.ContentType
 	data.Headers = headersOf(m)
 	data.ReplyTo = m.ReplyTo

@@ -21,12 +21,13 @@ type directPeer struct {
 	broken    sync.Map // has the URL of each peer whose direct connection has ended
 	status    sync.Map // of the latest connection or attempt, by the peer's URL
 
-	mu      sync.Mutex
-	history []string // its events, for the report of a failure
-	token   string
-	target  string        // the node's address; empty while the peer is away
-	changed chan struct{} // closed when target changes
-	sockets []net.Conn
+	mu        sync.Mutex
+	history   []string // its events, for the report of a failure
+	token     string
+	nextToken func() string // if set, it makes the next token
+	target    string        // the node's address; empty while the peer is away
+	changed   chan struct{} // closed when target changes
+	sockets   []net.Conn
 }
 
 func connectDirectPeer(token, target string, listener host.Listener) *directPeer {
@@ -36,6 +37,9 @@ func connectDirectPeer(token, target string, listener host.Listener) *directPeer
 		TokenFunc: func(context.Context) (string, error) {
 			p.mu.Lock()
 			defer p.mu.Unlock()
+			if p.nextToken != nil {
+				p.token, p.nextToken = p.nextToken(), nil
+			}
 			return p.token, nil
 		},
 	}))
@@ -109,6 +113,12 @@ func (p *directPeer) setToken(token string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.token = token
+}
+
+func (p *directPeer) issueOnDemand(issue func() string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.nextToken = issue
 }
 
 // leave cuts the socket, and keeps the peer away.

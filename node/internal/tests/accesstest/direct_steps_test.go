@@ -1,7 +1,10 @@
 package accesstest
 
 import (
+	"context"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hyroute/hyroute/host"
@@ -14,6 +17,8 @@ func (r *directRun) step() {
 	switch n := r.IntN(100); {
 	case !anyIntact && r.receiver.node != away && len(r.senders) < 4 && r.chance(70):
 		r.addSender()
+	case p.intact && p.node != away && r.receiver.node != away && r.chance(20):
+		r.renewInPlace(p)
 	case n < 12:
 		r.leave(p)
 	case n < 24:
@@ -89,6 +94,37 @@ func (r *directRun) renew(p *party) {
 	r.connect(p)
 }
 
+// renewInPlace replaces a sender's token on its connection, at its own wish or at a backend's.
+func (r *directRun) renewInPlace(p *party) {
+	connections, self := p.live.Load(), p.room.Self().ID
+	old := p.issue(p.org, time.Hour)
+	issued := make(chan struct{})
+	p.issueOnDemand(func() string {
+		defer close(issued)
+		return p.issue(p.org, time.Hour)
+	})
+	if r.chance(50) {
+		r.logf("%s renews its token", p.user)
+		must(0, p.RenewToken(context.Background()))
+	} else {
+		r.logf("a backend renews the token of %s", p.user)
+		if answer := r.manage(p, "renew"); !strings.Contains(answer, `"closed":0`) {
+			panic("the renewal answered " + answer)
+		}
+		options := host.Options{Token: old, NoDirect: true}
+		stale := must(host.Connect(context.Background(), "ws://"+r.address(r.IntN(len(r.site.nodes)))+"/ws", options))
+		defer stale.Close()
+		if err := stale.Ready(context.Background()); !strings.Contains(fmt.Sprint(err), "later iat") {
+			panic(fmt.Sprintf("a login with a token from before the renewal: %v", err))
+		}
+	}
+	<-issued
+	if p.live.Load() != connections || p.room.Self().ID != self || p.room.Err() != nil {
+		panic(fmt.Sprintf("the renewal has disturbed %s: %v", p.user, p.room.Err()))
+	}
+	r.tally["renewals"]++
+}
+
 // letExpire gives the sender a last token, and may restart the node before that expires.
 func (r *directRun) letExpire(p *party) {
 	if p.node == away || r.receiver.node == away || !p.intact {
@@ -126,7 +162,7 @@ func (r *directRun) logOut(p *party) {
 	p.pointAt("")
 	p.node = away
 	p.loggedOut = true
-	r.logOutByAPI(p)
+	r.manage(p, "logout")
 	if r.chance(50) {
 		p.intact = false
 		r.restart()

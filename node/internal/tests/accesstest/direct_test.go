@@ -2,7 +2,9 @@ package accesstest
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -21,9 +23,10 @@ import (
 	"github.com/hyroute/hyroute/node/server"
 )
 
-// This part of the model has a receiver and its direct peers. After each step it checks two rules:
+// This part of the model has a receiver and its direct peers. After each step it checks three rules:
 //   - A connected receiver takes nothing from a sender that the node would refuse, after revocationTime at the latest.
 //   - A sender that was always permitted keeps its direct connection and loses nothing, whoever is away.
+//   - The receiver sees the info of a sender's latest token: on the relay, on the direct path, and in the room.
 const (
 	revocationTime     = 5 * time.Second
 	directStepsPerSeed = 10
@@ -36,6 +39,7 @@ type party struct {
 	node int // where it is connected, or away
 
 	org       string    // in its latest token
+	info      string    // in its latest token
 	expires   time.Time // of its token
 	loggedOut bool
 
@@ -158,8 +162,10 @@ func (p *party) issue(org string, lifetime time.Duration) string {
 	p.oldOrgPermit = p.oldOrgPermit || org != p.org
 	p.org = org
 	p.expires = time.Now().Add(lifetime + time.Second).Truncate(time.Second)
+	p.info = fmt.Sprintf(`{"issued":%d}`, time.Now().UnixNano())
 	return sign(jwt.MapClaims{
 		"sub": p.user, "org": org, "app": "chat", "iat": time.Now().Unix(), "exp": p.expires.Unix(),
+		"info":   json.RawMessage(p.info),
 		"rights": []fields{{"pattern": "rooms.*", "send": true, "consume": true}},
 	})
 }
@@ -294,6 +300,15 @@ func (r *directRun) checkIntact(p *party) {
 	}
 	r.tally["delivered"]++
 	r.awaitPermit(p)
+	for _, relayOnly := range []bool{true, false} {
+		if m := r.deliver(p, relayOnly); string(m.Info) != p.info {
+			panic(fmt.Sprintf("by %s, %s has the info %s, and not %s", m.Path, p.user, m.Info, p.info))
+		}
+	}
+	r.await("the info of "+p.user+" in the room", timeouts.Long, func() bool {
+		hasInfo := func(m host.Member) bool { return m.User == p.user && string(m.Info) == p.info }
+		return hasInfo(p.room.Self()) && slices.ContainsFunc(r.receiver.room.Members(), hasInfo)
+	})
 }
 
 func (r *directRun) checkRefused(p *party) {
@@ -308,15 +323,18 @@ func (r *directRun) checkRefused(p *party) {
 	}
 }
 
-func (r *directRun) logOutByAPI(p *party) {
+// manage makes a call of the HTTP API about a user, and returns the answer.
+func (r *directRun) manage(p *party, call string) (answer string) {
 	rights := []fields{{"pattern": "$users.*", manage: true}}
 	token := sign(jwt.MapClaims{"sub": "admin", "exp": time.Now().Add(time.Hour).Unix(), "rights": rights})
-	url := fmt.Sprintf("http://%s/api/v1/users/%s/logout", r.address(r.IntN(len(r.site.nodes))), p.user)
-	r.await("the logout", timeouts.Long, func() bool {
+	url := fmt.Sprintf("http://%s/api/v1/users/%s/%s", r.address(r.IntN(len(r.site.nodes))), p.user, call)
+	r.await("the call "+call, timeouts.Long, func() bool {
 		request := must(http.NewRequest(http.MethodPost, url, nil))
 		request.Header.Set("Authorization", "Bearer "+token)
 		response := must(http.DefaultClient.Do(request))
-		response.Body.Close()
+		defer response.Body.Close()
+		answer = string(must(io.ReadAll(response.Body)))
 		return response.StatusCode == http.StatusOK
 	})
+	return answer
 }

@@ -213,7 +213,9 @@ func (r *untrustedRun) peek(at string) (bodies string) {
 // checkContent judges all that a queue or a log holds.
 func (r *untrustedRun) checkContent(place int, content string) {
 	t := places[place]
-	r.checkText(t, content)
+	if !r.may(appendOnly, t) {
+		r.checkText(t, content)
+	}
 	if t.kind == queue && r.may(consume, t) || isDocument(t) && r.may(send, t) {
 		return
 	}

@@ -2,6 +2,12 @@ package accesstest
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/Azure/go-amqp"
@@ -198,4 +204,47 @@ func (r *untrustedRun) tryRoom() {
 		err = pick(r.generator, m.log.Delete, m.log.DeletePermanently)(ctx)
 	}
 	r.see(err)
+}
+
+// tryAppend appends without joining. The entry must then be in the log once, with its sender.
+func (r *untrustedRun) tryAppend() {
+	t, text := r.place(inLog), fmt.Sprintf("%s-%d.", untrustedText, r.Uint32())
+	path := "logs/" + url.PathEscape(r.dotted(t.name))
+	want := refused
+	if r.may(appendOnly, t) && !isDocument(t) {
+		want = accepted
+	}
+	r.logf("eve appends to %v", t.name)
+	var err error
+	if isDocument(t) {
+		if err = r.page.Append(context.Background(), r.dotted(t.name), text); err == nil {
+			panic("eve has appended to a document from outside")
+		}
+		return
+	} else if r.chance(50) {
+		err = r.page.Append(context.Background(), r.dotted(t.name), text)
+	} else {
+		status, answer := r.request(r.login(r.eve, nil).Token, "POST "+path, text, "Content-Type", "text/plain")
+		if stored := status == http.StatusOK; stored != (want == accepted) {
+			panic(fmt.Sprintf("eve's append got %d %s", status, answer))
+		} else if !stored {
+			return
+		}
+		if !r.may(consume, t) && strings.TrimSpace(answer) != "{}" {
+			panic("eve has learned of a log that she may not read: " + answer)
+		}
+	}
+	r.see(err)
+	if !r.expect(want, err) {
+		return
+	}
+	var page struct{ Items []struct{ User, Text string } }
+	must(0, json.NewDecoder(strings.NewReader(r.asBackend("GET "+path, ""))).Decode(&page))
+	copies := slices.DeleteFunc(page.Items, func(item struct{ User, Text string }) bool { return item.Text != text })
+	if len(copies) != 1 || copies[0].User != r.eve.name {
+		panic(fmt.Sprintf("the log has eve's entry as %v", copies))
+	}
+	if !r.may(consume, t) {
+		r.tally["appended"]++
+	}
 }

@@ -39,7 +39,10 @@ var (
 		{"nextjs", rights{{name{"rooms", "S", "chat", oneWord}, "", writing}}},
 		{"yjs", rights{{name{"rooms", "S", "plan", "yjs"}, "", writing}}},
 		{"backend-documents", rights{{name{"rooms", "S", "plan", "yjs"}, "", []string{observe}}}},
-		{"http-api", rights{{name{"rooms", "S", "inbox", "eve"}, "", []string{observe}}}},
+		{"http-api", rights{
+			{name{"rooms", "S", "inbox", "eve"}, "", []string{observe}},
+			{name{"rooms", "S", "inbox", oneWord}, "", []string{appendOnly}},
+		}},
 		{"tenants", rights{
 			{name{"rooms", "S", "acme", anyWords}, "", writing}, {name{"S", "acme", anyWords}, "", using},
 		}},
@@ -65,6 +68,7 @@ var (
 )
 
 const (
+	appendOnly    = "append"
 	untrustedText = "from-eve"      // is in all that the untrusted client writes
 	traceState    = "vendor=hidden" // is on the backend's calls to topics
 )
@@ -91,7 +95,7 @@ func TestAnUntrustedClientStaysWithinItsRights(t *testing.T) {
 		})
 	}
 	t.Log(tally)
-	events := []string{"accepted", "answered", "read a secret", "snapshot refused", "snapshot of a document"}
+	events := []string{"accepted", "answered", "read a secret", "snapshot refused", "snapshot of a document", "appended"}
 	for _, event := range events {
 		if tally[event] == 0 && !tier.Narrowed(usualSeeds) {
 			t.Errorf("no seed had the event %q", event)
@@ -124,7 +128,9 @@ func (r *untrustedRun) play() {
 	r.startBackend()
 	defer r.backend.close()
 	for range 2 * stepsPerSeed {
-		steps := []func(){r.trySend, r.trySend, r.tryConsume, r.tryRequest, r.tryRoom, r.tryRoom, r.tryAPI, r.tryAPI}
+		steps := []func(){
+			r.trySend, r.trySend, r.tryConsume, r.tryRequest, r.tryRoom, r.tryRoom, r.tryAPI, r.tryAPI, r.tryAppend,
+		}
 		pick(r.generator, steps...)()
 	}
 	r.tryRegistry()
@@ -145,13 +151,15 @@ func (r *untrustedRun) may(use string, t target) bool {
 		return r.eve.rights.permit(use, t.kind, t.name)
 	}
 	has := func(use string) bool { return r.eve.rights.permit(use, topic, append(name{"rooms"}, t.name...)) }
-	return has(send) && has(consume) || use == consume && has(observe)
+	return has(send) && has(consume) || use == consume && has(observe) || use == appendOnly && has(appendOnly)
 }
 
 // place prefers those for which the untrusted client has some right, because it gets further there.
 func (r *untrustedRun) place(kinds ...string) target {
 	all := slices.DeleteFunc(slices.Clone(places), func(t target) bool { return !slices.Contains(kinds, t.kind) })
-	own := slices.DeleteFunc(slices.Clone(all), func(t target) bool { return !r.may(send, t) && !r.may(consume, t) })
+	own := slices.DeleteFunc(slices.Clone(all), func(t target) bool {
+		return !r.may(send, t) && !r.may(consume, t) && !r.may(appendOnly, t)
+	})
 	if len(own) > 0 && r.chance(65) {
 		return pick(r.generator, own...)
 	}

@@ -51,6 +51,8 @@ export interface Delivered<T = unknown> extends Omit<Properties, "ttl" | "delay"
   readonly redelivered: boolean;
   /** The sender's user, as verified by the node; undefined for an anonymous sender. */
   readonly user?: string | undefined;
+  /** The claim `info` that the sender's token had. */
+  readonly info?: Untyped;
   /** The body as text. */
   text(): string;
 }

@@ -346,8 +346,9 @@ export class EventQueue {
 }
 
 function messageOf({ member, batch, path }: Messages, value: unknown, fromHost: boolean): RoomMessage {
-  const { address: from, user } = member;
-  return { value, member, from, user, path, broadcast: batch.to === 0, latest: batch.key || undefined, fromHost };
+  const { address: from, user, info } = member;
+  const latest = batch.key || undefined;
+  return { value, member, from, user, info, path, broadcast: batch.to === 0, latest, fromHost };
 }
 
 export function decode(form: number, bytes: Bytes): unknown {

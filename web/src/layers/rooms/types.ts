@@ -65,6 +65,8 @@ export interface Member<State = unknown> {
   readonly runtime: string;
   /** Its user as verified by the node; undefined if it is anonymous. */
   readonly user: string | undefined;
+  /** The claim `info` of that user's token, such as a name or a role. It changes when the token does. */
+  readonly info?: Untyped;
   /** Undefined if it has set none, which any member may choose. Allow for that in `State`. */
   readonly state: State;
   /** It receives, but nobody takes messages from it. This follows its permissions, and may change. */
@@ -78,6 +80,8 @@ export type LeaveReason = "left" | "lost" | "slow" | "forbidden" | "removed";
 export interface RoomMessage<State = unknown, Value = Untyped> extends Pick<Message<Value>, "value" | "from" | "user"> {
   /** The sender. */
   readonly member: Member<State>;
+  /** As in `member`. */
+  readonly info?: Untyped;
   /** How the message arrived. */
   readonly path: Path;
   /** False if it was sent to this member alone. */

@@ -79,6 +79,7 @@ export interface MemberEvent {
   id: string;
   address: string;
   user?: string;
+  info?: unknown;
   state?: unknown;
   readOnly?: boolean;
   guest?: boolean;
@@ -90,6 +91,7 @@ export interface WelcomeEvent extends Terms {
   type: "welcome";
   number: number;
   user?: string;
+  info?: unknown;
   wait?: number;
   /** The number of the feed on the socket, if the node offers one. */
   feed?: number;
@@ -115,7 +117,7 @@ export interface CompleteEvent extends HostEvent {
 export type FeedRecord =
   | MemberEvent
   | WelcomeEvent
-  | ({ type: "terms" } & Terms)
+  | ({ type: "terms"; info?: unknown } & Terms)
   | { type: "leave"; number: number; reason: LeaveReason; mark?: number }
   | CompleteEvent
   | ({ type: "host" } & HostEvent)

@@ -1,3 +1,4 @@
+import type { Source } from "../../base/held.ts";
 import { onAbort } from "../../base/async.ts";
 import { type Bytes, readBlob } from "../../base/bytes.ts";
 import { HyrouteError, messageOf } from "../../base/errors.ts";
@@ -13,7 +14,8 @@ const piecesPerBlob = 64;
 const acceptOptions: OptionNames<AcceptOptions> = { progress: true, signal: true };
 
 /** The application's side of an offered stream. A plain object, so that it works through the proxies of UI stores. */
-export function incomingStream(link: Link, buffer: ReceiveBuffer, user?: string, receiver?: string): IncomingStream {
+export function incomingStream(link: Link, buffer: ReceiveBuffer, sender: Source, receiver?: string): IncomingStream {
+  const { user, info } = sender;
   const { signal, route } = link;
   const { name = "", type = "", size, metadata } = route.offer;
   let accepted = false;
@@ -63,6 +65,7 @@ export function incomingStream(link: Link, buffer: ReceiveBuffer, user?: string,
     from: route.remote,
     to: route.local,
     user,
+    info,
     name,
     type,
     size,

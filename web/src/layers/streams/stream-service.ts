@@ -139,7 +139,7 @@ export class StreamService implements Layer, Work {
     return link;
   }
 
-  #linkOf({ from, to, user, peer }: Incoming, { id, kind, fromReceiver, body }: Packet): Link | undefined {
+  #linkOf({ from, to, user, info, peer }: Incoming, { id, kind, fromReceiver, body }: Packet): Link | undefined {
     if (fromReceiver) return this.#outgoing.get(id);
     const key = `${id} ${from}`;
     if (kind !== Kind.offer || this.#incoming.has(key)) return this.#incoming.get(key);
@@ -155,7 +155,7 @@ export class StreamService implements Layer, Work {
     }
     const link = this.#open(this.#incoming, key, route);
     const buffer = new ReceiveBuffer(link, () => Math.min(maxWindow, Math.floor(sharedWindow / this.#incoming.size)));
-    const stream = incomingStream(link, buffer, user, this.#port.self().user);
+    const stream = incomingStream(link, buffer, { user, info }, this.#port.self().user);
     link.keepAlive();
     for (const handler of handlers) void this.#handle(stream, handler);
     return link;

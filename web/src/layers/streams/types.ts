@@ -1,3 +1,4 @@
+import type { Untyped } from "../../base/message.ts";
 // Streams of any size, as a layer above sessions (docs/streams.md). This file has their public types.
 import type { PartialFiles } from "../../base/partial-file.ts";
 
@@ -85,6 +86,8 @@ export interface IncomingStream {
   readonly to: string;
   /** The sender's user, as verified by this runtime's node. */
   readonly user: string | undefined;
+  /** The claim `info` of that user's token. */
+  readonly info?: Untyped;
   /** Chosen by the sender, so not safe to use as a path. Empty if there is none. */
   readonly name: string;
   /** The media type that the sender stated. */

@@ -18,9 +18,10 @@ export class DetachedLog implements LogChanges {
   readonly #end: () => void;
   #pending = 0;
 
-  constructor(port: Port, room: string, secret: Secret | undefined, ended: () => void) {
+  constructor(port: Port, room: string, secret: Secret | undefined, outside: true | undefined, ended: () => void) {
     const endpoint = port.open(`${port.self().runtime}/rooms/${randomId()}`);
-    const service = new LogService(port, endpoint.address, { room, check: secret?.check, hold: undefined });
+    const target = { room, check: secret?.check, hold: undefined, outside };
+    const service = new LogService(port, endpoint.address, target);
     const envelopes = new Envelopes(secret);
     service.expected = true;
     this.#port = port;
@@ -52,6 +53,11 @@ export class DetachedLog implements LogChanges {
 
   erase(id: string): Promise<boolean> {
     return this.#follow(() => this.#eraser.erase(id, () => earlierChanges(this.#port, this.#room)));
+  }
+
+  /** Resolves when no entry is pending. */
+  flush(): Promise<void> {
+    return this.#writer.flush();
   }
 
   #follow<T>(change: () => Promise<T>): Promise<T> {

@@ -14,6 +14,8 @@ interface LastRequest extends Request {
   readonly room: string;
   readonly check?: string;
   readonly hold?: number;
+  /** The node then chooses the IDs of the entries. */
+  readonly outside?: true;
   readonly writer: number;
   readonly first: number;
 }
@@ -59,7 +61,8 @@ export function restoreChanges(port: Port, saved: readonly Saved[]): RestoredCha
     if (request.do === "erase") byId.set(`${room} ${target}`, { ...common, erases: { room, id: target } });
     for (let [reader, number] = [new Reader(payload), first]; reader.more; number++) {
       const [id, entry] = [entryId(writer, number), reader.bytes(reader.number())];
-      byId.set(id, { ...common, room, id, value: check ? undefined : decode(entry[0]!, entry.subarray(1)) });
+      const value = check ? undefined : decode(entry[0]!, entry.subarray(1));
+      byId.set(id, { ...common, room, ...(!request.outside && { id }), value });
     }
   }
   return [...byId.values()];

@@ -1,0 +1,42 @@
+package logouts
+
+import (
+	"context"
+	"time"
+
+	"github.com/hyroute/hyroute/internal/sleep"
+	"github.com/hyroute/hyroute/runtime/address"
+)
+
+const (
+	renewalTime = 5 * time.Second
+	askInterval = time.Second // a token function may have failed, or the issuer's clock may be behind
+)
+
+// Renew is a logout that first gives the user's runtimes time to replace their tokens, so that they stay connected. It
+// returns how many connections have done so, and how many it has closed. After auth.ErrUndatedToken nothing has changed.
+func (s *Store) Renew(ctx context.Context, user string, ask func(address.Address)) (renewed, closed int, err error) {
+	known := s.table.known
+	at := known.Next(user)
+	state, err := known.Renewal(user, at)
+	if err != nil {
+		return 0, 0, err
+	}
+	_ = sleep.For(ctx, min(time.Until(state.ValidFrom), maxWait)) // a token from before would be refused
+	ctx, cancel := context.WithTimeout(ctx, renewalTime)
+	defer cancel()
+	for asked := (time.Time{}); ; {
+		state, _ = known.Renewal(user, at) // the logout refuses a token that has no iat
+		if time.Since(asked) >= askInterval {
+			asked = time.Now()
+			for _, runtime := range state.Pending {
+				ask(runtime)
+			}
+		}
+		if len(state.Pending) == 0 || sleep.For(ctx, pollInterval) != nil {
+			break
+		}
+	}
+	s.table.flush() // the other nodes would end the logins whose new tokens they have not seen yet
+	return state.Renewed, len(state.Pending) + state.Others, s.logOutAt(user, at)
+}
