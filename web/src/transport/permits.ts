@@ -85,6 +85,10 @@ export class Permits {
   /** Returns whether the node will answer. */
   #ask({ domain, peer, connection, text }: Permit): boolean {
     const own = domain === this.#options.domain; // only the own node tells a runtime of users
-    return this.#options.send(domain, "subscribe", { peer, user: own ? (connection.source.user ?? "") : undefined, permit: text });
+    return this.#options.send(domain, "subscribe", {
+      peer,
+      user: own ? (connection.source.user ?? "") : undefined,
+      permit: text,
+    });
   }
 }

@@ -18,11 +18,13 @@ const node = new Node(["--no-web", "--listen", url, "--config", config]);
 before(() => node.start());
 after(() => node.stop().then(() => rmSync(folder, { recursive: true })));
 
-function mint(user, seconds = 600) {
+function mint(user, seconds = 600, more = {}) {
   const claims = {
     sub: user,
     exp: Math.ceil(Date.now() / 1000) + seconds,
     rights: ["work.#", "rooms.#"].map((pattern) => ({ pattern, send: true, consume: true, createAddress: true })),
+    iat: Math.floor(Date.now() / 1000),
+    ...more,
   };
   const text = [{ alg: "HS256" }, claims]
     .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
@@ -50,6 +52,67 @@ test("receivers see the verified user on requests, responses, local messages, qu
   assert.deepEqual(await users, ["alice", "alice"]);
   await assert.rejects(alice.queue("private").send(1), { code: "refused", reason: "forbidden" });
   await assert.rejects(alice.register("carol").ready, { code: "refused", reason: "name-forbidden" });
+});
+
+test("the claim info comes with every kind of message, and follows a renewal", async (t) => {
+  let info = { name: "Ann <b>", role: "pupil" };
+  const ann = await login(t, () => mint("ann", 600, { info }));
+  const bob = await login(t, mint("bob"));
+  const [annRoom, bobRoom] = [await ann.join("class"), await bob.join("class")];
+  let seen;
+  const note = (m) => seen.add(m.info);
+  for (const me of [ann, bob]) me.on("message", (m) => m.reply(m.info));
+  bob.on("stream", (stream) => stream.blob().then(() => note(stream)));
+  bobRoom.on("message", note);
+  await bob.queue("work.info").consume((m) => m.reply(m.info));
+  await bob.topic("work.infos").subscribe(note);
+  for (const next of [{ role: "teacher" }, undefined, null]) {
+    const answers = [ann.request(bob.address, 1), ann.request(ann.address, 1), ann.queue("work.info").request(1)];
+    for (const { value } of await Promise.all(answers)) assert.deepEqual(value ?? undefined, info);
+    seen = collect(3);
+    await Promise.all([
+      ann.sendStream(bob.address, new Blob(["x"])),
+      ann.topic("work.infos").publish(1),
+      annRoom.broadcast(1),
+    ]);
+    assert.deepEqual(await seen, [info, info, info]);
+    assert.deepEqual([annRoom.self.info, bobRoom.others[0].info], [info, info]);
+    if (next === null) break;
+    const changes = [annRoom, bobRoom].map((room) => new Promise((resolve) => room.on("change", resolve)));
+    info = next;
+    await ann.renewToken();
+    await Promise.all(changes);
+  }
+  assert.equal((await ann.request(bob.address, 1)).info, undefined);
+});
+
+test("renewToken rejects with the cause, and the old token stays in force", async (t) => {
+  let next = () => mint("ann");
+  const ann = await login(t, () => next());
+  await Promise.all([ann.renewToken(), ann.renewToken()]);
+  next = () => mint("ann", 600, { info: "x".repeat(1024) });
+  await assert.rejects(ann.renewToken(), { code: "unauthorized", message: /info has 1026 bytes/ });
+  next = () => Promise.reject(new Error("backend down"));
+  await assert.rejects(ann.renewToken(), { reason: "no-token", message: /backend down/ });
+  await ann.queue("work.jobs").send(1);
+  await assert.rejects((await login(t, mint("bob"))).renewToken(), { code: "bad-option" });
+});
+
+test("the permission append reaches an inbox in order, and allows nothing else", async (t) => {
+  const eve = await login(t, mint("eve", 600, { rights: [{ pattern: "rooms.inbox.*", append: true }] }));
+  await assert.rejects(eve.join("inbox.bob"), { reason: "forbidden" });
+  await assert.rejects(eve.append("class", 1), { reason: "forbidden", message: /append/ });
+  const values = Array.from({ length: 200 }, (_, i) => ({ i }));
+  const appended = Promise.all(values.map((value) => eve.append("inbox.bob", value)));
+  await eve.close();
+  await appended;
+  const log = await (await (await login(t, mint("bob"))).join("inbox.bob")).openLog();
+  const entries = [];
+  for await (const { user, value } of log.read({ follow: false })) entries.push([user, value]);
+  assert.deepEqual(
+    entries,
+    values.map((value) => ["eve", value]),
+  );
 });
 
 function onlyFrom(user) {
@@ -109,11 +172,12 @@ test("in pages, users and CBOR values cross a direct connection in both directio
   for (const [i, name] of ["dora", "eric"].entries()) {
     await pages[i].evaluate(
       async ([node, options]) => {
-        globalThis.me = await globalThis.hyroute.connect(node, options);
+        globalThis.token = options.token;
+        globalThis.me = await globalThis.hyroute.connect(node, { ...options, token: () => globalThis.token });
         globalThis.me.on("message", (m) => m.reply(m.value.set("user", m.user).set("path", m.path)));
         await globalThis.me.ready;
       },
-      [url, { name, token: mint(name) }],
+      [url, { name, token: mint(name, 600, { info: "pupil" }) }],
     );
   }
   const users = await pages[0].evaluate(async () => {
@@ -123,6 +187,22 @@ test("in pages, users and CBOR values cross a direct connection in both directio
     }
   });
   assert.deepEqual(users, ["dora", "eric"]);
+
+  const directInfo = async (outdated) => {
+    for (;;) {
+      const { path, info } = await globalThis.me.request("eric", new Map());
+      if (path === "direct" && info !== outdated) return info;
+    }
+  };
+  assert.equal(await pages[0].evaluate(directInfo, "none"), "pupil");
+  await pages[1].evaluate(
+    (token) => {
+      globalThis.token = token;
+      return globalThis.me.renewToken();
+    },
+    mint("eric", 600, { info: "teacher" }),
+  );
+  assert.equal(await pages[0].evaluate(directInfo, "pupil"), "teacher");
 
   await pages[1].evaluate((policy) => globalThis.me.setPolicy(policy), onlyFrom("dora"));
   const ask = () =>

@@ -1,3 +1,5 @@
+import type { Untyped } from "../../base/message.ts";
+
 /** The value of a typed property. */
 export type PropertyValue = string | boolean | number | bigint;
 

@@ -1,7 +1,7 @@
-import type { Source } from "../../base/held.ts";
 import { onAbort } from "../../base/async.ts";
 import { type Bytes, readBlob } from "../../base/bytes.ts";
 import { HyrouteError, messageOf } from "../../base/errors.ts";
+import type { Source } from "../../base/held.ts";
 import { checkOptions, type OptionNames } from "../../base/option-names.ts";
 import { badOption } from "../../base/options.ts";
 import { checkObservers, type Link } from "./link.ts";
