@@ -14,7 +14,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/message"
 )
 
-// In a JSON value, digits alone are an exact integer, and a large float has a fraction (docs/values.md).
+// In a JSON value, digits alone are an exact integer, and a large float has a fraction (docs/internals/cbor.md).
 const (
 	maxSafeInteger = 1<<53 - 1
 	firstUnsafe    = "9007199254740992"

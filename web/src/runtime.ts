@@ -220,7 +220,8 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
 
   /**
    * Closes for a deploy: running listeners, jobs and streams get 20 s to finish, and all other work goes to the next
-   * run (docs/addresses.md, "Deploying a backend").
+   * run (docs/addresses.md, "Deploying a backend"). A reply that is made after its listener has returned gets 10 s.
+   * Backends that ask each other can drain together. With a `store`, the runtime keeps its names and its messages.
    */
   drain(): Promise<void>;
   async drain(none?: unknown): Promise<void> {

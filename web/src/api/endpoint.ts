@@ -32,7 +32,12 @@ export class Endpoint<in out App = Untyped, in out Name = Untyped> implements As
     return this.#ready;
   }
 
-  /** Calls `listener` with each message, one at a time by default. Returns a function that removes it. */
+  /**
+   * Calls `listener` with each message, one at a time by default. Returns a function that removes it. A message is
+   * acknowledged when all listeners have finished; without `keep` or `store`, a request earlier, by its final reply.
+   * A `for await` loop gets messages only while there is no listener. In such a loop, a send to the current sender
+   * fails with `deadlock` if it has held up others and is a second old.
+   */
   listen(listener: Listener<MessageAt<App, Name>>, options?: ListenOptions): () => void {
     return this.#inbox.listen(listener, options);
   }

@@ -1,4 +1,4 @@
-// JSON in which an integer beyond 2^53 is a BigInt, and a number of that size has a fraction (docs/values.md).
+// JSON in which an integer beyond 2^53 is a BigInt, and a number of that size has a fraction (docs/internals/cbor.md).
 
 // Of 2^53.
 const unsafeDigits = 16;

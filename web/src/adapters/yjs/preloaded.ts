@@ -26,6 +26,10 @@ const unverified = sharedByScripts("preloaded.1", () => new WeakMap<Doc, Preload
  * Fills a new document with what a server has read from its log, so that a page can show and edit it before `connect`
  * has resolved. Its provider needs `store`, and ends with the reason `log-lost` if the log no longer has that content
  * (docs/yjs.md). Throws `bad-option`.
+ *
+ * A log has deleted text until a writer cleans it. To keep that out of the HTML, load the document on the server, and
+ * pass `{ items: [{ type: "snapshot", bytes, position }] }`, with `encodeStateAsUpdate(doc)` in base64 and the last
+ * page's `position`.
  */
 export function preloadDocument(doc: Doc, preloaded: LogPage): void {
   checkPreloadable(doc);

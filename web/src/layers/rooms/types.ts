@@ -98,7 +98,10 @@ export interface RoomEvents<State = unknown, Value = Untyped> {
   leave: Member<State> & { readonly reason: LeaveReason };
   /** The `state` or `readOnly` of another member has changed. */
   state: Member<State>;
-  /** The room has a first or another `host`, has none, or has the same one again. */
+  /**
+   * The room has a first or another `host`, has none, or has the same one again. A host that listens for this or has a
+   * `timeout` gets no `join`, `leave` or later events while it reconnects, until it is the host again or is replaced.
+   */
   host: Member<State> | undefined;
   /** Messages of that member were missed, or of any member if it is undefined. */
   gap: { readonly member: Member<State> | undefined };
@@ -110,11 +113,15 @@ export interface RoomEvents<State = unknown, Value = Untyped> {
 
 /** Options of `broadcast` and `send` in a room. */
 export interface RoomSendOptions {
-  /** A key: this value replaces undelivered ones with the same key and recipients. `true` is the key "latest". */
+  /**
+   * A key of at most 200 bytes: this value replaces undelivered ones with the same key and recipients. `true` is the
+   * key "latest". If a link, a rate limit or a handler is too slow for all keys, they take turns.
+   */
   latest?: string | boolean;
   /**
    * With `latest`, lets the value overtake the sender's other messages, so that lost packets and large messages do not
-   * delay it. No member gets an older value of the key after a newer one, and the last one always arrives.
+   * delay it. No member gets an older value of the key after a newer one, and the last one always arrives. Values
+   * over 16 KiB keep their order.
    */
   unordered?: boolean;
 }
@@ -212,7 +219,7 @@ export interface Room<State = unknown, Value = Untyped, Entry = Untyped> {
   remove(member: Member<State> | string): Promise<void>;
   /**
    * Opens the log that the node keeps for this room, which exists from the first append. Call it once. By default,
-   * entries also travel straight between the members, and the node has 30 s to answer (docs/stored-rooms.md).
+   * the node has 30 s to answer (docs/stored-rooms.md).
    *
    * @throws `refused` with a reason such as `forbidden` or `log-deleted`.
    * @example
@@ -248,7 +255,8 @@ export interface Room<State = unknown, Value = Untyped, Entry = Untyped> {
   ): () => void;
   /**
    * Hands over the undelivered messages and the state, and leaves. After 10 s without progress it gives up, with the
-   * warning `undelivered`. Never rejects.
+   * warning `undelivered`. Never rejects. A page leaves on `pagehide`; to broadcast from your own listener of that
+   * event, add it before you call `join`.
    */
   leave(): Promise<void>;
 }
