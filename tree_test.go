@@ -377,9 +377,10 @@ func read(t *testing.T, name string) []byte {
 	return text
 }
 
-// README ends with a map of the tree. A folder that it leaves out is one that nobody finds.
-func TestReadmeMapNamesEveryFolder(t *testing.T) {
-	readme := read(t, "README.md")
+// CONTRIBUTING has a map of the tree. A folder that it leaves out is one that nobody finds.
+func TestMapNamesEveryFolder(t *testing.T) {
+	_, layout, _ := strings.Cut(string(read(t, "CONTRIBUTING.md")), "\n## Repository layout\n")
+	layout, _, _ = strings.Cut(layout, "\n#")
 	entries, err := os.ReadDir(".")
 	if err != nil {
 		t.Fatal(err)
@@ -389,8 +390,8 @@ func TestReadmeMapNamesEveryFolder(t *testing.T) {
 		if !e.IsDir() || strings.HasPrefix(name, ".") || slices.Contains([]string{"bin", "data", "dist", "node_modules"}, name) {
 			continue
 		}
-		if !strings.Contains(string(readme), name+"/") {
-			t.Errorf("README.md: the map does not mention %s/", name)
+		if !strings.Contains(layout, name+"/") {
+			t.Errorf("CONTRIBUTING.md: the map does not mention %s/", name)
 		}
 	}
 }

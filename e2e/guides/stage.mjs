@@ -57,12 +57,13 @@ export class Stage {
   }
 
   /**
-   * The first code block of a page that contains a text, with only the node's port changed.
-   * @param {string} page @param {string} language @param {string} text
+   * The first code block of one or several pages that contains a text, with only the node's port changed.
+   * @param {string | string[]} page @param {string} language @param {string} text
    * @returns {string}
    */
   block(page, language, text) {
-    const blocks = examples(pathToFileURL(join(pages, page)), language, this.#programPort);
+    const files = [page].flat().map((name) => pathToFileURL(join(pages, name)));
+    const blocks = files.flatMap((file) => examples(file, language, this.#programPort));
     const found = blocks.find((block) => block.includes(text));
     assert.ok(found, `${page} has no block of ${language} with "${text}"`);
     return found;
