@@ -10,7 +10,7 @@ import org.apache.qpid.jms.JmsTemporaryQueue;
 import org.junit.Test;
 import org.junit.function.ThrowingRunnable;
 
-/** Where the brokers differ, with the result on each. docs/jms.md lists these. */
+/** Where the brokers differ, with the result on each. interop/README.md lists these. */
 public final class Differences extends Scenario {
   private static final boolean ARTEMIS = Boolean.getBoolean("artemis");
 
