@@ -61,14 +61,14 @@ test("the claim info comes with every kind of message, and follows a renewal", a
   const [annRoom, bobRoom] = [await ann.join("class"), await bob.join("class")];
   let seen;
   const note = (m) => seen.add(m.info);
-  for (const me of [ann, bob]) me.on("message", (m) => m.reply(m.info));
+  for (const me of [ann, bob]) me.on("message", (m) => m.reply({ info: m.info }));
   bob.on("stream", (stream) => stream.blob().then(() => note(stream)));
   bobRoom.on("message", note);
-  await bob.queue("work.info").consume((m) => m.reply(m.info));
+  await bob.queue("work.info").consume((m) => m.reply({ info: m.info }));
   await bob.topic("work.infos").subscribe(note);
   for (const next of [{ role: "teacher" }, undefined, null]) {
     const answers = [ann.request(bob.address, 1), ann.request(ann.address, 1), ann.queue("work.info").request(1)];
-    for (const { value } of await Promise.all(answers)) assert.deepEqual(value ?? undefined, info);
+    for (const { value } of await Promise.all(answers)) assert.deepEqual(value.info, info);
     seen = collect(3);
     await Promise.all([
       ann.sendStream(bob.address, new Blob(["x"])),
@@ -108,7 +108,8 @@ test("the permission append reaches an inbox in order, and allows nothing else",
   await appended;
   const log = await (await (await login(t, mint("bob"))).join("inbox.bob")).openLog();
   const entries = [];
-  for await (const { user, value } of log.read({ follow: false })) entries.push([user, value]);
+  for await (const { type, user, value } of log.read({ follow: false }))
+    if (type === "entry") entries.push([user, value]);
   assert.deepEqual(
     entries,
     values.map((value) => ["eve", value]),

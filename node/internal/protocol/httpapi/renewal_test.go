@@ -19,7 +19,7 @@ func TestARenewalKeepsOnlyTheClientsThatGetANewToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := startInBubble(t, server.Config{Settings: withLogins()})
 		var muted atomic.Bool
-		willing := s.connect(host.Options{TokenFunc: func(context.Context) (string, error) {
+		willing := s.with("").connect(host.Options{TokenFunc: func(context.Context) (string, error) {
 			if muted.Load() {
 				return token("ann", destinations.Right{Pattern: "rooms.#", Observe: true}), nil
 			}
@@ -27,7 +27,7 @@ func TestARenewalKeepsOnlyTheClientsThatGetANewToken(t *testing.T) {
 		}})
 		room := must(willing.Join(t.Context(), "class", host.JoinOptions{}))
 		old := token("ann", allRights)
-		stubborn := s.connect(host.Options{TokenFunc: func(context.Context) (string, error) { return old, nil }})
+		stubborn := s.with("").connect(host.Options{TokenFunc: func(context.Context) (string, error) { return old, nil }})
 		stubbornRoom := must(stubborn.Join(t.Context(), "class", host.JoinOptions{}))
 
 		muted.Store(true)
