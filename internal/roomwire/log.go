@@ -78,6 +78,8 @@ type LogRequest struct {
 
 	// Outside, for an append, says that the sender is no member. The permission append is then enough.
 	Outside bool `json:"outside,omitempty"`
+	// Limited says that the sender has only that permission, and may fill only a part of the log. The node sets it.
+	Limited bool `json:"-"`
 
 	LogPosition      // read, snapshot
 	Wait        bool `json:"wait,omitempty"`  // find: wait a while if there is nothing yet

@@ -19,6 +19,18 @@ type Renewal struct {
 	Others    int               // the connections that cannot replace their credentials
 }
 
+// ExpireTokens ends a user's logins whose tokens a logout with this time would refuse. Unlike the logout, it keeps their
+// sessions, so a runtime that is offline or slow can return with a new token.
+func (ls *Logouts) ExpireTokens(user string, at time.Time) {
+	ls.auth.mu.Lock()
+	defer ls.auth.mu.Unlock()
+	for _, l := range ls.auth.loginsOf(user) {
+		if issued := issueTime(l.grant.Load().proof.token); issued != nil && issued.Before(validFrom(at)) {
+			l.end(ErrExpired)
+		}
+	}
+}
+
 // Renewal returns the state of a user's connections before a logout with this time.
 func (ls *Logouts) Renewal(user string, at time.Time) (r Renewal, err error) {
 	r.ValidFrom = validFrom(at)

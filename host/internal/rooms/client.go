@@ -18,7 +18,8 @@ import (
 
 // A Client is the room layer of one runtime.
 type Client struct {
-	port layer.Port
+	port     layer.Port
+	outsider stored.Outsider
 
 	mu          sync.Mutex
 	memberships map[string]*Membership    // by ID

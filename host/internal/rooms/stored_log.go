@@ -35,11 +35,9 @@ func (c *Client) Append(ctx context.Context, name string, v stored.Value) error 
 	if err := c.port.Ready(ctx); err != nil { // the runtime's address is final only then
 		return err
 	}
-	alive, end := context.WithCancelCause(context.WithoutCancel(ctx))
-	defer end(nil)
-	defer context.AfterFunc(ctx, func() { end(layer.WaitError(ctx, c.port)) })()
-	return stored.AppendFromOutside(stored.Room{
-		Port: c.port, Name: name, Label: Label(name), ID: c.port.Self().Runtime + "/rooms/" + rand.Text(), Alive: alive,
+	return c.outsider.Append(ctx, stored.Room{
+		Port: c.port, Name: name, Label: Label(name), ID: c.port.Self().Runtime + "/rooms/" + rand.Text(),
+		Alive:   context.Background(), // its requests fail when the runtime closes
 		Explain: func(failure error) error { return explain(name, failure, "stored rooms") },
 	}, v)
 }

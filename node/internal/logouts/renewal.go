@@ -2,9 +2,11 @@ package logouts
 
 import (
 	"context"
+	"encoding/binary"
 	"time"
 
 	"github.com/hyroute/hyroute/internal/sleep"
+	"github.com/hyroute/hyroute/node/internal/cluster/mesh"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -37,6 +39,21 @@ func (s *Store) Renew(ctx context.Context, user string, ask func(address.Address
 			break
 		}
 	}
-	s.table.flush() // the other nodes would end the logins whose new tokens they have not seen yet
+	s.table.expireTokens(user, at)
 	return state.Renewed, len(state.Pending) + state.Others, s.logOutAt(user, at)
+}
+
+// expireTokens returns when all nodes have called auth.Logouts.ExpireTokens.
+func (t *Table) expireTokens(user string, at time.Time) {
+	t.known.ExpireTokens(user, at)
+	if t.mesh != nil {
+		t.mesh.Broadcast(mesh.ExpireTokens, binary.BigEndian.AppendUint64(nil, uint64(at.UnixMilli())), []byte(user))
+	}
+	t.flush()
+}
+
+func (t *Table) receiveExpiry(_ *mesh.Peer, record []byte) {
+	if len(record) > 8 {
+		t.known.ExpireTokens(string(record[8:]), time.UnixMilli(int64(binary.BigEndian.Uint64(record))))
+	}
 }

@@ -63,6 +63,7 @@ func (l *APILogs) Append(
 	ctx context.Context, login *auth.Login, name string, e APIEntry,
 ) (wait func() (Appended, error)) {
 	q := roomwire.LogRequest{Room: name, Whole: e.Whole}
+	q.Limited = !l.rooms.gate.writes(login.User(), l.rooms.gate.topic(name))
 	user := login.User().ID()
 	err := l.admitAppend(ctx, login, &q, len(e.Value))
 	if err == nil && e.Writer != "" {

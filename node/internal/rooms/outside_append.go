@@ -33,13 +33,14 @@ func (s *logService) admitFromOutside(c *logCall) (user string, err error) {
 	if err := s.gate.mayAppend(login, c.Room); err != nil {
 		return "", err
 	}
+	c.writes = s.gate.writes(login.User(), s.gate.topic(c.Room))
 	return login.User().ID(), login.Allow(len(c.message.Bytes()))
 }
 
 // storeFromOutside takes nothing from the request that affects or reveals the entries of others. That includes the
 // writer's ID, with which the client could make the log skip another writer's entries as repeats.
 func (s *logService) storeFromOutside(c *logCall, user string, entries []byte) {
-	q := roomwire.LogRequest{Do: c.Do, Room: c.Room, First: c.First}
+	q := roomwire.LogRequest{Do: c.Do, Room: c.Room, First: c.First, Limited: !c.writes}
 	q.Writer = namedWriter(user, strconv.FormatUint(c.Writer, 10))
 	var stored roomwire.LogAnswer
 	err := s.mayBeginLog(c.Room)

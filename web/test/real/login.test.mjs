@@ -103,7 +103,8 @@ test("the permission append reaches an inbox in order, and allows nothing else",
   await assert.rejects(eve.join("inbox.bob"), { reason: "forbidden" });
   await assert.rejects(eve.append("class", 1), { reason: "forbidden", message: /append/ });
   const values = Array.from({ length: 200 }, (_, i) => ({ i }));
-  const appended = Promise.all(values.map((value) => eve.append("inbox.bob", value)));
+  for (const value of values.slice(0, 3)) await eve.append("inbox.bob", value);
+  const appended = Promise.all(values.slice(3).map((value) => eve.append("inbox.bob", value)));
   await eve.close();
   await appended;
   const log = await (await (await login(t, mint("bob"))).join("inbox.bob")).openLog();

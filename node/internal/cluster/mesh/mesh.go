@@ -56,6 +56,7 @@ const (
 	TopicStream
 	Outdated
 	RenewToken
+	ExpireTokens
 )
 
 const (

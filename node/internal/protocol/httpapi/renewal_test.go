@@ -2,7 +2,6 @@ package httpapi_test
 
 import (
 	"context"
-	"errors"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -53,17 +52,28 @@ func TestARenewalNeedsATimeOfIssue(t *testing.T) {
 	})
 }
 
-func TestAnAppendFromOutsideCannotLockOutMembersWithASecret(t *testing.T) {
+func TestARenewalKeepsTheSessionOfAClientThatIsLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := startInBubble(t, server.Config{Settings: withLogins()})
-		ann := s.connect(host.Options{Token: token("ann", allRights)})
-		eve := s.connect(host.Options{Token: token("eve", destinations.Right{Pattern: "rooms.#", Append: true})})
-		room := must(ann.Join(t.Context(), "private", host.JoinOptions{Secret: "a secret of some length"}))
-		for range 2 { // without a log, and with one
-			refusal, _ := errors.AsType[*host.Error](eve.Append(t.Context(), "private", "hello"))
-			equal(t, refusal.Reason, "wrong-secret")
-			if log, err := room.OpenLog(t.Context(), host.RoomLogOptions{}); err == nil {
-				must(0, log.Append(t.Context(), "first"))
+		var down atomic.Bool
+		me := s.with("").connect(host.Options{TokenFunc: func(context.Context) (string, error) {
+			if down.Load() {
+				return "", context.DeadlineExceeded
+			}
+			return token("ann", allRights), nil
+		}})
+		must(0, me.Ready(t.Context()))
+		events := me.Events(t.Context())
+		down.Store(true)
+		s.admin().call("POST users/ann/renew", "").is(200, `"renewed":0`, `"closed":1`)
+		down.Store(false)
+		wasClosed := false
+		for event := range events {
+			e, _ := event.(host.NodeChanged)
+			wasClosed = wasClosed || e.Status == "disconnected"
+			if wasClosed && e.Status == "live" {
+				equal(t, e.Resumed, true)
+				return
 			}
 		}
 	})

@@ -47,6 +47,7 @@ type log struct {
 	hidden     uint64 // the erased entries and the notices in batches
 	writers    writers
 	unnumbered uint64 // the writer ID that AppendUnnumbered uses
+	shares     shares
 
 	recent  recentBatches
 	uploads map[uint64]*upload
@@ -138,6 +139,11 @@ func (l *log) append(b roomwire.LogBatch, count uint64, q *roomwire.LogRequest, 
 	if size > r.MaxBytes || l.size()+size > r.MaxBytes && (whole || !l.trimmable(r)) {
 		return l.fullError(size, r)
 	}
+	if q.Limited {
+		if err := l.checkShare(b.User, size, r.MaxBytes); err != nil {
+			return err
+		}
+	}
 	s := l.storage
 	forOthers := othersPart(q, size)
 	ticket, err := s.begin(len(b.Body), l.size(), split(b.User, size, forOthers), false)
@@ -226,6 +232,7 @@ func (l *log) add(b batch) {
 // countBatch adds a batch to the log's totals and the quotas, or with a sign of -1 subtracts it.
 func (l *log) countBatch(b *batch, sign int) {
 	l.entryBytes += sign * b.charge()
+	l.shares.count(b, sign)
 	l.hidden += uint64(sign) * b.hidden()
 	l.storage.charge(b.byQuota(), sign)
 }

@@ -64,6 +64,8 @@ const (
 	manage  = "manage"
 	create  = "createAddress"
 	observe = "observe" // only of rooms
+
+	appendOnly = "append" // only of logs
 )
 
 var uses = []string{send, consume, browse, manage, create}

@@ -105,7 +105,7 @@ func (r *run) write(all rights) (written []destinations.Right) {
 	for _, x := range all {
 		has := func(use string) bool { return slices.Contains(x.uses, use) }
 		written = append(written, destinations.Right{
-			Pattern: r.dotted(x.pattern), Type: routings[x.kind], Observe: has(observe),
+			Pattern: r.dotted(x.pattern), Type: routings[x.kind], Observe: has(observe), Append: has(appendOnly),
 			Send: has(send), Consume: has(consume), Browse: has(browse), Manage: has(manage), CreateAddress: has(create),
 		})
 	}
@@ -121,6 +121,7 @@ func (r *run) login(u *user, c *consumer) testclient.Login {
 		granted := []fields{}
 		for _, x := range r.write(u.rights) {
 			f := fields{"pattern": x.Pattern, send: x.Send, consume: x.Consume, browse: x.Browse, manage: x.Manage}
+			f[appendOnly] = x.Append
 			if f[create], f[observe] = x.CreateAddress, x.Observe; x.Type != "" {
 				f["type"] = x.Type
 			}

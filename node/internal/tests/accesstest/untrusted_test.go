@@ -68,7 +68,6 @@ var (
 )
 
 const (
-	appendOnly    = "append"
 	untrustedText = "from-eve"      // is in all that the untrusted client writes
 	traceState    = "vendor=hidden" // is on the backend's calls to topics
 )

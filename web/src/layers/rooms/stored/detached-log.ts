@@ -1,4 +1,4 @@
-import type { Port } from "../../port.ts";
+import type { Change, Port } from "../../port.ts";
 import { labelOf } from "../errors.ts";
 import type { Secret } from "../secret.ts";
 import { earlierChanges, noteChange } from "./earlier.ts";
@@ -7,44 +7,47 @@ import { addEntry } from "./room-log.ts";
 import { LogService } from "./service.ts";
 import type { LogChanges } from "./types.ts";
 import { Envelopes, randomId } from "./wire.ts";
-import { Writer } from "./writer.ts";
+import { type SharedId, Writer } from "./writer.ts";
 
 /** Changes a log that is not open, as while the node is away before a join. It ends when nothing is pending. */
 export class DetachedLog implements LogChanges {
   readonly #port: Port;
   readonly #room: string;
+  readonly #service: LogService;
   readonly #writer: Writer;
   readonly #eraser: Eraser;
   readonly #end: () => void;
   #pending = 0;
 
-  constructor(port: Port, room: string, secret: Secret | undefined, outside: true | undefined, ended: () => void) {
+  constructor(port: Port, room: string, secret: Secret | undefined, outside: SharedId | undefined, ended: () => void) {
     const endpoint = port.open(`${port.self().runtime}/rooms/${randomId()}`);
-    const target = { room, check: secret?.check, hold: undefined, outside };
+    const target = { room, check: secret?.check, hold: undefined, outside: outside && (true as const) };
     const service = new LogService(port, endpoint.address, target);
     const envelopes = new Envelopes(secret);
     service.expected = true;
     this.#port = port;
     this.#room = room;
-    this.#writer = new Writer(service, envelopes, false, () => undefined);
+    this.#service = service;
+    this.#writer = new Writer(service, envelopes, false, () => undefined, outside);
     this.#writer.holdUntil(earlierChanges(port, room));
     this.#eraser = new Eraser({ port, service, envelopes, label: labelOf(room) });
-    const unwatch = port.watch((change) => {
-      if (change === "up" || change === "recheck") service.repeat();
-      if (change === "hide" || change === "unload") {
-        this.#writer.sendAll();
-        this.#eraser.sendAll();
-      }
-      if (change === "stop") {
-        service.stop(port.stopped()!);
-        this.#writer.stop();
-      }
-    });
     this.#end = () => {
-      unwatch();
+      if (outside) outside.next = Math.max(outside.next, this.#writer.first);
       endpoint.close();
       ended();
     };
+  }
+
+  changed(change: Change): void {
+    if (change === "up" || change === "recheck") this.#service.repeat();
+    if (change === "hide" || change === "unload") {
+      this.#writer.sendAll();
+      this.#eraser.sendAll();
+    }
+    if (change === "stop") {
+      this.#service.stop(this.#port.stopped()!);
+      this.#writer.stop();
+    }
   }
 
   appendWith(value: unknown, _terms: undefined, named?: (id: string) => void): Promise<string> {
