@@ -51,6 +51,7 @@ export class Bridge implements Performer {
   #closed = false;
   // The next step has the node's notice that it forbids a frame.
   #forbidden = false;
+  #noticesDue = 0;
   #warnedOfOldPeer = false;
 
   constructor(options: BridgeOptions) {
@@ -226,16 +227,19 @@ export class Bridge implements Performer {
         emitter.emit("status", { kind: "peer", peer, status, reason, ...(failure && { failure }) });
       }
     }
-    if (event.verb === "notice-received" && event.reason === reasons.forbidden) inMicrotask(() => this.#forbid(event));
-    else loop.push(event, payload);
+    if (event.verb === "notice-received" && (event.reason === reasons.forbidden || this.#noticesDue > 0)) {
+      this.#noticesDue++; // later notices must not overtake this one
+      inMicrotask(() => this.#stepAlone(event, event.reason === reasons.forbidden));
+    } else loop.push(event, payload);
   }
 
-  // The notice gets a step of its own, which tells the messages that it ends from those that a policy refuses.
-  #forbid(notice: Event): void {
+  // A step of its own tells the messages that the node forbids from those that a policy refuses.
+  #stepAlone(notice: Event, forbidden: boolean): void {
     const { loop } = this.#options;
+    this.#noticesDue--;
     if (this.#closed) return;
     loop.flush();
-    this.#forbidden = true;
+    this.#forbidden = forbidden;
     loop.push(notice);
     loop.flush();
   }
