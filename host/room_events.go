@@ -32,7 +32,7 @@ type MemberLeft struct {
 	Reason string // left, lost, slow, forbidden or removed
 }
 
-// MemberChanged reports another member's new state, or that ReadOnly has changed for any member, also for this one.
+// MemberChanged reports another member's new state, or that ReadOnly or Info has changed for any member, even this one.
 type MemberChanged struct{ Member Member }
 
 // HostChanged reports a first or another Room.Host, the same one again, or with an empty ID none. It needs

@@ -18,7 +18,7 @@ function setUp(t: TestContext) {
     },
     revoke: (peer) => state.revoked.push(peer),
   });
-  permits.opened(1, bob, "bob");
+  permits.opened(1, bob, { source: { user: "bob" } });
   permits.confirmed("example.org", { permitted: bob, permit: "first", expires: 60_000 });
   return { permits, state, pass: (time: number) => t.mock.timers.tick(time) };
 }
@@ -57,6 +57,9 @@ test("the node is asked again when the peer's token would expire, unless the con
 
 test("an anonymous peer of another domain is confirmed by that domain's node", (t) => {
   const { permits, state } = setUp(t);
-  permits.opened(2, guest);
+  const connection = { source: {} };
+  permits.opened(2, guest, connection);
+  permits.confirmed("other.example", { permitted: guest, permit: "", info: "only the own node may say this" });
+  assert.deepEqual(connection.source, {});
   assert.equal(state.sent.at(-1), `other.example subscribe {"peer":"${guest}"}`);
 });

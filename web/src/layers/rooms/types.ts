@@ -100,7 +100,7 @@ export interface RoomEvents<State = unknown, Value = Untyped> {
   join: Member<State>;
   /** Another member has left, or the node has removed it. */
   leave: Member<State> & { readonly reason: LeaveReason };
-  /** The `state` or `readOnly` of another member has changed. */
+  /** The `state`, `info` or `readOnly` of another member has changed. */
   state: Member<State>;
   /**
    * The room has a first or another `host`, has none, or has the same one again. A host that listens for this or has a
