@@ -11,4 +11,6 @@ const { programs } = await import(pathToFileURL(join(release, "web/test/types/co
 
 mkdirSync(join(folder, "node_modules"));
 symlinkSync(web, join(folder, "node_modules/hyroute"));
-assertMarkedErrors({ tsc: join(web, "node_modules/typescript/bin/tsc"), folder, files: programs() });
+// The double of a queue needs the changelog's upgrade step. TestDoubles compiles it with that step.
+const files = Object.fromEntries(Object.entries(programs()).filter(([name]) => name !== "doubles.ts"));
+assertMarkedErrors({ tsc: join(web, "node_modules/typescript/bin/tsc"), folder, files });

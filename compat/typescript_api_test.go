@@ -96,11 +96,13 @@ func TestTypeScriptAPI(t *testing.T) {
 	release, current := startWithRelease(t)
 	dir := t.TempDir()
 	// Private members make classes nominal. New events, codes, attributes and reasons are allowed.
-	copyDeclarations(t, current, dir, strings.NewReplacer("#private;", ""))
+	// No schema of the release has the section replies, without which an answer is unknown.
+	copyDeclarations(t, current, dir, strings.NewReplacer("#private;", "", "ReplyIn<App, Name>>;", "unknown>;"))
 	now := filepath.ToSlash(filepath.Join(dir, current.Name))
 	typeOf := func(name string) string { return fmt.Sprintf("import(%q).%s", now+"/index.ts", name) }
 	edits := []string{"#private;", "",
 		` | "publish-address"`, "", // its cause is gone, and the changelog has the upgrade step
+		"request?<Answer", "request<Answer", "reply?(value", "reply(value", // the changelog has the step for doubles
 		`type Code = `, `type Code = ` + typeOf("Code | "),
 		`type Attribute = `, `type Attribute = ` + typeOf("Attribute | "),
 		`type LeaveReason = `, `type LeaveReason = ` + typeOf("LeaveReason | "),

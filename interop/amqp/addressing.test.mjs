@@ -163,11 +163,16 @@ forEachClient((test, client) => {
     await victim.connect(`amqp://${f.node.amqp}`);
     const { address } = await victim.receiver(null, { dynamic: true });
     await send(f, address);
+    await assert.rejects(f.client.receiver(address), ({ message }) => !message.includes("NOT_FOUND"));
     await victim.kill();
-    const sendUntilRefused = async () => {
-      for (const deadline = Date.now() + 10_000; Date.now() < deadline;) await send(f, address);
-    };
-    await f.refuses(sendUntilRefused(), "NOT_FOUND");
+    // While the queue exists, another client is refused for another reason.
+    const receiveWhenGone = (deadline) =>
+      f.client.receiver(address).catch((error) => {
+        if (error.message.includes("NOT_FOUND") || Date.now() > deadline) throw error;
+        return receiveWhenGone(deadline);
+      });
+    await f.refuses(receiveWhenGone(Date.now() + 10_000), "NOT_FOUND");
+    await send(f, address); // a late answer is dropped
   });
 
   test("a client consumes from a queue of a peer node", async (f) => {

@@ -1,5 +1,5 @@
-// A double of each type that applications build by hand, with only the members that 0.8.0 requires. Do not add a member
-// here to make this compile: make the new member optional. compat/ compiles this file against the latest release too.
+// A double of each type that applications build by hand, with only the members that it requires. A new member
+// should be optional: adding one here needs an upgrade step. compat/ compiles this file against the latest release too.
 import type * as hyroute from "hyroute";
 import type { AlarmInfo } from "hyroute/cloudflare";
 import type { FileSource } from "hyroute/node";
@@ -114,7 +114,12 @@ async function consume(handler: hyroute.Handler) {
 }
 export const queue: hyroute.Queue = { address: async () => text, send: nothing, consume };
 export const topic: hyroute.Topic = { address: async () => text, publish: nothing, subscribe: consume };
-export const browsable: hyroute.BrowsableQueue = { ...queue, browse: none, request: () => Promise.reject(text) };
+export const browsable: hyroute.BrowsableQueue = {
+  ...queue,
+  browse: none,
+  request: () => Promise.reject(text),
+  consume: (handler) => consume((message) => handler({ ...message, reply: nothing })),
+};
 
 // Streams and files.
 export const progress: hyroute.StreamProgress = { bytes: 1, size: undefined };
