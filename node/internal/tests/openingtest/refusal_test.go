@@ -24,7 +24,7 @@ func badTokens(t *testing.T, count int32) func(context.Context) (string, error) 
 	var calls atomic.Int32
 	return func(context.Context) (string, error) {
 		if calls.Add(1) <= count {
-			return badToken, nil
+			return tokenOf(t, "far") + "AAAA", nil // a text that is no JWT would count as a failure of the function
 		}
 		return tokenOf(t, "far"), nil
 	}
