@@ -87,7 +87,7 @@ test("a new device reads the inbox, and then follows it", async (t) => {
   await append();
   const me = await open(t, node.url, { token: await token("ann") });
   const [first, both] = [collect(1), collect(2)];
-  const reading = play("inbox", me, (text) => [first.add(text), both.add(text)]);
+  const reading = play("openLog", me, (text) => [first.add(text), both.add(text)]);
   await Promise.race([first, reading]);
   await append();
   assert.deepEqual(await Promise.race([both, reading]), ["Shipped", "Shipped"]);

@@ -198,7 +198,7 @@ test("?to= talks to a program outside the room, and says when it is gone", async
   await program.close();
   await shows(page, "path", "The peer is offline");
 
-  await enter(page, "to", "nonsense");
+  await enter(page, "to", "hyperty:/nonsense");
   await enter(page, "text", "hello?");
   await shows(page, "messages", "invalid address");
 });

@@ -2,7 +2,7 @@ import { concat } from "../../base/bytes.ts";
 import { type HyrouteError, messageOf } from "../../base/errors.ts";
 import { type Head, line, type Requests } from "./requests.ts";
 
-/** The largest body that may take the acknowledgements' lane. host/internal/queues/reply.go has the same value. */
+/** The largest body that may take the acknowledgements' lane. The Go client has the same value. */
 export const maxQuickReply = 1024;
 
 // The microtasks in which a handler that ends with its reply returns, also through some async functions.
