@@ -2,7 +2,7 @@
 import { escapePattern } from "hyroute";
 import { jwtVerify, SignJWT } from "jose";
 
-/** @typedef {import("node:http").RequestListener} Route */
+/** @typedef {(...args: Parameters<import("node:http").RequestListener>) => Promise<unknown>} Route */
 
 /** @type {(secret: string, nodeUrl: string) => Record<string, Route>} */
 export function createRoutes(secret, nodeUrl) {
