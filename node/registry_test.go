@@ -10,6 +10,7 @@ import (
 	"github.com/hyroute/hyroute/identity"
 	"github.com/hyroute/hyroute/node/auth"
 	"github.com/hyroute/hyroute/node/destinations"
+	"github.com/hyroute/hyroute/node/internal/engine"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -309,4 +310,35 @@ func TestTheNodesRuntimeTakesOverANameOnceItsHolderIsGone(t *testing.T) {
 	w.until("the holder is away", func() bool { return w.away(previous.url) })
 	stranger.expect(403, create(stranger))
 	next.expect(200, create(next))
+}
+
+// interruptedEngine runs a function between a read and its result.
+type interruptedEngine struct {
+	engine.Engine
+	interrupt chan func()
+}
+
+func (e interruptedEngine) Read(url address.Address) (engine.Entry, error) {
+	entry, err := e.Engine.Read(url)
+	select {
+	case interrupt := <-e.interrupt:
+		interrupt()
+	default:
+	}
+	return entry, err
+}
+
+// A client would take the older answer for the news, and wait seconds before it asks again.
+func TestAnAnswerIsNoOlderThanTheNoticeBeforeIt(t *testing.T) {
+	interrupt := make(chan func(), 1)
+	w := newWorld(t, func(c *Config) { c.Engine = interruptedEngine{engine.NewMemory(10), interrupt} })
+	owner, asker := w.enter(), w.enter()
+	asker.expect(200, `{"id":2,"type":"subscribe","from":"`+asker.url+`/sm","to":"domain://msg-node.a.example/sm",`+
+		`"body":{"subscribe":["`+x+`/registration"]}}`)
+	interrupt <- func() { owner.expect(200, create(owner, x, "")) }
+	asker.send(read(asker, x))
+	if notice := asker.next(); notice["type"] != "update" {
+		t.Fatalf("got %v, want the notice", notice)
+	}
+	asker.expectCode(asker.next(), 200)
 }

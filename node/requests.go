@@ -99,7 +99,7 @@ func (r *requests) answerRead(e *message.Envelope, request *registry.Request) {
 	asked := replyFields(e)
 	answer := func(reached bool) {
 		if reached {
-			c.answer(&asked, r.readEntries(request))
+			r.answerWithEntries(&asked, request)
 		} else {
 			c.answerStatus(&asked, refusal.New(408, entity.String()+": the node cannot reach its worker"))
 		}
@@ -110,6 +110,23 @@ func (r *requests) answerRead(e *message.Envelope, request *registry.Request) {
 	}
 	if !held {
 		answer(true)
+	}
+}
+
+// maxRereads bounds the work for one read while many names change.
+const maxRereads = 3
+
+// answerWithEntries reads again if the registry has sent a notice meanwhile, which may be about this entry. A client
+// that got the older answer behind that notice would believe the answer.
+func (r *requests) answerWithEntries(asked *message.Envelope, request *registry.Request) {
+	c := r.client
+	for rereads := 0; ; rereads++ {
+		notices := c.node.registry.Notices()
+		current := func() bool { return c.node.registry.Notices() == notices || rereads == maxRereads }
+		if result, ok := c.out.textIf(response(asked, r.readEntries(request)), current); ok {
+			c.socket.checkQueued(result)
+			return
+		}
 	}
 }
 

@@ -78,6 +78,9 @@ func (r *Registry) Address() address.Address { return r.address }
 // Len returns the number of entries, including disconnected ones.
 func (r *Registry) Len() int64 { return r.entries.Load() }
 
+// Notices counts the notifications. Each is counted after its change is readable, and before it is sent.
+func (r *Registry) Notices() uint64 { return r.notificationID.Load() }
+
 // Close stops the expiry of entries.
 func (r *Registry) Close() { r.expiry.stop() }
 
