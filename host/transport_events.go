@@ -150,7 +150,7 @@ func (t *transports) sink(number uint64) func(stubs.Event) {
 		switch e := event.(type) {
 		case stubs.Frame:
 			in := &frameInput{event: engine.FrameReceived{
-				Stub: number, Handle: e.Handle, Head: e.Head, Size: len(e.Payload), User: e.User,
+				Stub: number, Handle: e.Handle, Head: e.Head, Size: len(e.Payload), User: e.User, Internal: e.InNode,
 			}}
 			sender := origin{user: e.User, info: e.Info}
 			sender.encrypted = e.Encrypted || e.Handle == 0 // handle 0 is a direct path (DTLS)

@@ -57,7 +57,7 @@ func (l *link) binary(b []byte) {
 			from := l.sources[e.Handle]
 			l.node.emit(Frame{
 				Handle: e.Handle, Head: f[:size:size], Payload: f[size:], User: from.user, Info: from.info,
-				Encrypted: encrypted && !from.inNode,
+				InNode: from.inNode, Encrypted: encrypted && !from.inNode,
 			})
 		}
 	case frame.KindNotice:

@@ -81,6 +81,7 @@ type Frame struct {
 	User    string // the sender's verified user; empty if anonymous
 	Info    []byte // the JSON of that user's claim info, or nil; shared between frames
 
+	InNode    bool // the sender runs inside a node
 	Encrypted bool // the frame was relayed with end-to-end encryption, and its sender is not in a node
 }
 

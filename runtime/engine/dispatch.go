@@ -91,8 +91,8 @@ func (e *Engine) handle(ev Event) {
 }
 
 // handleSessionActions turns the session layer's pending actions into effects and calls to the engine's parts. It
-// reports whether there were any actions.
-func (e *Engine) handleSessionActions() bool {
+// emits SessionReset and Gap only with reportResets, and returns whether there were any actions.
+func (e *Engine) handleSessionActions(reportResets bool) bool {
 	actions := e.sessions.Actions()
 	for _, a := range actions {
 		switch a := a.(type) {
@@ -113,10 +113,14 @@ func (e *Engine) handleSessionActions() bool {
 		case *session.Preferred:
 			e.peers.pathChanged(a)
 		case *session.StreamReset:
-			e.emit(&SessionReset{Peer: a.Peer, Session: a.Session, Doubt: a.Doubt, Reason: a.Reason})
+			if reportResets {
+				e.emit(&SessionReset{Peer: a.Peer, Session: a.Session, Doubt: a.Doubt, Reason: a.Reason})
+			}
 		case *session.Gap:
 			e.inbox.dropSession(a.Session)
-			e.emit(&Gap{Peer: a.Peer, Session: a.Session})
+			if reportResets {
+				e.emit(&Gap{Peer: a.Peer, Session: a.Session})
+			}
 		case *session.Presence:
 			e.presenceChanged(a)
 		case *session.CloseChannel:

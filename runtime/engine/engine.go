@@ -168,7 +168,8 @@ func (e *Engine) Step(now Instant, events ...Event) []Effect {
 		}
 		e.handle(ev)
 		if e.sessions.Acted() {
-			e.handleSessionActions()
+			received, isFrame := ev.(*FrameReceived)
+			e.handleSessionActions(!isFrame || !received.Internal)
 		}
 	}
 	return e.finish()
@@ -181,7 +182,7 @@ func (e *Engine) finish() []Effect {
 		e.timers.fire(e.now)
 		for busy := true; busy; {
 			e.sessions.Flush()
-			acted := e.handleSessionActions()
+			acted := e.handleSessionActions(true)
 			busy = e.peers.releaseReady() || acted
 		}
 	}
@@ -246,7 +247,7 @@ func (e *Engine) restarted(ev *Restored) {
 // close rejects all pending messages and closes all connections.
 func (e *Engine) close() {
 	e.sessions.Close()
-	e.handleSessionActions()
+	e.handleSessionActions(true)
 	e.outbox.close()
 	e.peers.close()
 	e.nodes.close()

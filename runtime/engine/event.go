@@ -56,6 +56,10 @@ type FrameReceived struct {
 	Head   []byte // frame header, including its length prefix
 	Size   int    // payload length in bytes
 	User   string // the sender's user, as verified by this runtime's own node; empty if anonymous
+
+	// Internal means that the sender runs inside a node. A reset of a session with it is not reported: the node's
+	// services tell their clients what they have lost, and the sender of an HTTP call tells its caller.
+	Internal bool
 }
 
 // HandleNamed reports that a NAME frame has arrived from a node. From then on, Handle stands for Runtime on that

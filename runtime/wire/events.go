@@ -16,8 +16,8 @@ func (f *fields) event(e engine.Event) {
 	case *engine.AnswerReceived:
 		f.line("answer-received", "msg more", &e.Msg, &e.More)
 	case *engine.FrameReceived:
-		f.line("frame-received", "stub handle frame head size user", &e.Stub, &e.Handle, &e.Frame, &e.Head, &e.Size,
-			&e.User)
+		f.line("frame-received", "stub handle frame head size user internal", &e.Stub, &e.Handle, &e.Frame, &e.Head,
+			&e.Size, &e.User, &e.Internal)
 	case *engine.HandleNamed:
 		f.line("handle-named", "stub handle runtime", &e.Stub, &e.Handle, &e.Runtime)
 	case *engine.NoticeReceived:

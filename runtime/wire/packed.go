@@ -22,6 +22,7 @@ const (
 	recordWritable  = 9  // stub
 	recordUserFrame = 10 // as recordFrame, then length of user, user
 	recordAutomatic = 11 // as recordTaken, but acknowledged by the host itself
+	recordNodeFrame = 12 // as recordUserFrame, but from a runtime inside a node
 
 	recordTransmit  = 16 // stub, handle, pad, length of head, head, part count, (msg, offset, length) each
 	recordHold      = 17 // session, first number, frame, offset, count, each length: contiguous chunks
@@ -203,11 +204,13 @@ func (p *Packer) AppendFrame(b []byte, anew bool, now engine.Instant, events ...
 
 func appendReceived(b []byte, e *engine.FrameReceived) []byte {
 	kind := uint64(recordFrame)
-	if e.User != "" {
+	if e.Internal {
+		kind = recordNodeFrame
+	} else if e.User != "" {
 		kind = recordUserFrame
 	}
 	b = append(putNumbers(b, kind, e.Stub, e.Handle, e.Frame, uint64(e.Size), uint64(len(e.Head))), e.Head...)
-	if e.User != "" {
+	if kind != recordFrame {
 		b = append(putNumbers(b, uint64(len(e.User))), e.User...)
 	}
 	return b

@@ -285,7 +285,7 @@ func (u *Unpacker) event(kind byte) {
 		u.define()
 	case recordPosted:
 		u.messagePosted()
-	case recordFrame, recordUserFrame:
+	case recordFrame, recordUserFrame, recordNodeFrame:
 		e := u.received.Lend()
 		if e == nil {
 			e = u.received.Add(new(engine.FrameReceived))
@@ -297,7 +297,8 @@ func (u *Unpacker) event(kind byte) {
 		e.Size = u.size(v[3])
 		e.Head = u.take(v[4])
 		e.User = ""
-		if kind == recordUserFrame {
+		e.Internal = kind == recordNodeFrame
+		if kind != recordFrame {
 			e.User = u.user(e.Stub + e.Handle)
 		}
 		u.events = append(u.events, e)

@@ -31,7 +31,8 @@ export type Event =
       automatic?: boolean | undefined;
     }
   | { verb: "answer-received"; msg: number; more?: boolean }
-  | { verb: "frame-received"; stub: number; handle: number; frame: number; head: Uint8Array; size: number; user?: string | undefined }
+  | { verb: "frame-received"; stub: number; handle: number; frame: number; head: Uint8Array; size: number; user?: string | undefined;
+      internal?: boolean | undefined }
   | { verb: "handle-named"; stub: number; handle: number; runtime: string }
   | { verb: "notice-received"; stub: number; handle: number; reason: number; head: Uint8Array }
   | { verb: "json-received"; json: number; stub: number; from: string; to: string; user?: string | undefined }

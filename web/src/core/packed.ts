@@ -244,11 +244,12 @@ export class Packer {
         if (!event.more) batch.put(0, 6).number(event.msg);
         return !event.more;
       case "frame-received": {
-        const { head, user } = event;
+        const { head, user, internal } = event;
         if (user && user !== this.#user[0]) this.#user = [user, utf8(user)];
-        batch.put(head.length + this.#user[1].length, user ? 10 : 4);
+        batch.put(head.length + this.#user[1].length, internal ? 12 : user ? 10 : 4);
         batch.number(event.stub).number(event.handle).number(event.frame).number(event.size).blob(head);
         if (user) batch.blob(this.#user[1]);
+        else if (internal) batch.number(0);
         return true;
       }
       default:

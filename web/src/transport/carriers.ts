@@ -293,6 +293,7 @@ export class Carriers {
     if (event.verb === "frame-received") {
       event.frame = ++this.#frames;
       event.user = payload?.source?.user;
+      event.internal = payload?.source?.inNode;
     }
     this.#options.push(event, payload);
   }

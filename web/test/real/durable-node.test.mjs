@@ -10,6 +10,8 @@ test("pipelined sends are stored once and in order across kills of the node, and
   const node = await durableNode(t);
   const me = await open(t, node.url);
   const [queue, resumed, sends] = [me.queue("ordered"), collect(), []];
+  const resets = [];
+  for (const name of ["reset", "gap"]) me.on(name, (event) => resets.push(event));
   await me.queue("other").consume(resumed.add);
   const send = (count) => {
     for (let i = 0; i < count; i++) sends.push(queue.send(sends.length, patient));
@@ -28,6 +30,7 @@ test("pipelined sends are stored once and in order across kills of the node, and
   assert.deepEqual(stored, [...sends.keys()]);
   await me.queue("other").send("after the restart", patient);
   assert.equal((await resumed)[0].value, "after the restart");
+  assert.deepEqual(resets, [], "the sessions with the node's own runtime are not the application's concern");
   await me.close();
 });
 

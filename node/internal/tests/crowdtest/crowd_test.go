@@ -57,10 +57,10 @@ func TestTheServicesKeepThousandsOfSessionsAndPeers(t *testing.T) {
 		testbed.Check(t, err)
 		testbed.Check(t, publisher.Queue("jobs").Send(t.Context(), "job"))
 
-		var inOrder, resets atomic.Int64
+		var inOrder, missed atomic.Int64
 		for range clients {
 			r := node.Connect(host.Options{})
-			countEvents[host.Gap](t, r, &resets)
+			countEvents[host.Missed](t, r, &missed)
 			for topic := range topics {
 				next := 0
 				subscribe(t, r, fmt.Sprint("news.", topic), func(text string) {
@@ -77,8 +77,8 @@ func TestTheServicesKeepThousandsOfSessionsAndPeers(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 		}
-		if got := inOrder.Load(); got != clients*topics*rounds || resets.Load() > 0 {
-			t.Errorf("%d of %d messages arrived in order, with %d gaps", got, clients*topics*rounds, resets.Load())
+		if got := inOrder.Load(); got != clients*topics*rounds || missed.Load() > 0 {
+			t.Errorf("%d of %d messages arrived in order, with %d losses", got, clients*topics*rounds, missed.Load())
 		}
 
 		var takenOver atomic.Bool

@@ -62,7 +62,7 @@ func TestAJobOfACrashedRunGoesToAnotherWorker(t *testing.T) {
 }
 
 // The node forgets an absent client after a time, or for the sake of visitors. Whenever that client returns, its jobs
-// arrive once and in order, and its subscription works.
+// arrive once and in order, its subscription works, and it gets no event about the restarted sessions.
 func TestAForgottenClientReturns(t *testing.T) {
 	tier.Integration(t)
 	var forgotten atomic.Int64
@@ -83,7 +83,9 @@ func TestAForgottenClientReturns(t *testing.T) {
 func leaveAndReturn(t *testing.T, node *bubble.Node, seed uint64, forgotten *atomic.Int64) {
 	draw := rand.New(rand.NewPCG(seed, 0))
 	client, router := node.ConnectRouted(host.Options{})
-	countEvents[host.Reset](t, client, forgotten)
+	var resets atomic.Int64
+	countEvents[host.Reset](t, client, &resets)
+	countEvents[host.Gap](t, client, &resets)
 	var mu sync.Mutex
 	var got, want []string
 	note := func(text string) {
@@ -104,6 +106,9 @@ func leaveAndReturn(t *testing.T, node *bubble.Node, seed uint64, forgotten *ato
 		router.Cut()
 		visit(t, node, 40*draw.IntN(2))
 		time.Sleep([]time.Duration{2 * time.Second, 20 * time.Second, 11 * time.Minute}[draw.IntN(3)])
+		if node.Services().Budget.UsedBy(budget.DepartedClients) == 0 {
+			forgotten.Add(1)
+		}
 		router.PointAt(node.URL())
 		testbed.Check(t, client.Queue("jobs").Send(t.Context(), job))
 		time.Sleep(10 * time.Second)
@@ -113,8 +118,8 @@ func leaveAndReturn(t *testing.T, node *bubble.Node, seed uint64, forgotten *ato
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	if !slices.Equal(got, want) {
-		t.Errorf("seed %d: %q", seed, got)
+	if !slices.Equal(got, want) || resets.Load() > 0 {
+		t.Errorf("seed %d: %q, with %d resets and gaps", seed, got, resets.Load())
 	}
 }
 
