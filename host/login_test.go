@@ -67,11 +67,24 @@ func TestRefusedLogins(t *testing.T) {
 		host.WantError(t, r.Ready(ctx), host.Unauthorized, url)
 		host.WantError(t, r.Send(ctx, "hyperty://localhost/bob", 1), host.Unauthorized)
 		host.WantError(t, r.Queue("jobs").Send(ctx, 1), host.Unauthorized)
+		host.WantError(t, r.Append(ctx, "inbox", 1), host.Unauthorized)
 	}
 	err := connect(t, url, host.Options{Name: "bob", Token: token(t, "alice", time.Hour)}).Ready(ctx)
 	if !errors.Is(err, &host.Error{Code: host.Refused, Reason: "name-forbidden"}) {
 		t.Errorf("another user's name: %v", err)
 	}
+}
+
+func TestAPendingAppendFailsWhenItsLoginHasEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alice, router := serveInBubble(t, withLogins).ConnectRouted(host.Options{Token: token(t, "alice", time.Minute)})
+		host.Check(t, alice.Append(t.Context(), "inbox", 1))
+		time.Sleep(time.Minute - time.Second)
+		router.Forget()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		host.WantError(t, alice.Append(ctx, "inbox", 2), host.Unauthorized)
+	})
 }
 
 func TestReadyNamesTheCauseAtLoginLimits(t *testing.T) {

@@ -37,7 +37,6 @@ func (c *Client) Append(ctx context.Context, name string, v stored.Value) error 
 	}
 	return c.outsider.Append(ctx, stored.Room{
 		Port: c.port, Name: name, Label: Label(name), ID: c.port.Self().Runtime + "/rooms/" + rand.Text(),
-		Alive:   context.Background(), // its requests fail when the runtime closes
 		Explain: func(failure error) error { return explain(name, failure, "stored rooms") },
 	}, v)
 }

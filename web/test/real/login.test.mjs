@@ -141,6 +141,17 @@ test("a missing, invalid or expired token rejects ready and send with unauthoriz
   await assert.rejects(open(t, url, { token: "" }), { code: "bad-option" });
 });
 
+test("an append from outside fails while the node keeps refusing the login, and works with a good token", async (t) => {
+  const expired = mint("alice", -600);
+  await assert.rejects((await open(t, url, { token: expired })).append("inbox.eve", 1), { code: "unauthorized" });
+  let token = expired;
+  const me = await open(t, url, { token: () => token });
+  await assert.rejects(me.append("inbox.eve", 2), { code: "unauthorized", reason: "token-refused" });
+  token = mint("alice");
+  await new Promise((resolve) => me.on("status", ({ status }) => status === "live" && resolve()));
+  await me.append("inbox.eve", 3);
+});
+
 test("no message is lost while a token function fails, is refused, refreshes and lets a token expire", async (t) => {
   const bob = await login(t, mint("bob"));
   const received = [];

@@ -3,7 +3,6 @@ package stored
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 
 	"github.com/hyroute/hyroute/host/internal/layer"
@@ -27,11 +26,11 @@ type outsideLog struct {
 	close  func()
 }
 
-// Append adds an entry, and waits until the node has stored or refused it. The entry stays pending if ctx ends first.
+// Append adds an entry, and waits until the node has stored or refused it. The entry stays pending if ctx ends first,
+// and fails if the node keeps refusing the login. Append sets room.Alive.
 func (o *Outsider) Append(ctx context.Context, room Room, v Value) error {
-	if len(v.Body) > roomwire.MaxLogEntry {
-		err := fmt.Errorf("the entry has %d bytes; the limit is 8 MiB", len(v.Body))
-		return &layer.Error{Code: layer.TooBig, To: room.Label, Err: err}
+	if err := checkSizes(room.Label, v); err != nil {
+		return err
 	}
 	l, err := o.open(room)
 	if err != nil {
@@ -68,6 +67,13 @@ func (o *Outsider) open(room Room) (*outsideLog, error) {
 	if err != nil {
 		return nil, err
 	}
+	alive, end := context.WithCancelCause(context.Background()) // its requests fail when the runtime closes
+	room.Alive = alive
+	go func() {
+		if refusal := layer.AwaitRefusedLogin(alive, room.Port, room.Label); refusal != nil {
+			end(refusal)
+		}
+	}()
 	s := newService(&room, endpoint.Address())
 	s.outside = true
 	s.info.Store(&roomwire.LogSummary{}) // it waits for a node that is starting, and sends one entry at first
@@ -78,6 +84,7 @@ func (o *Outsider) open(room Room) (*outsideLog, error) {
 	})
 	l := &outsideLog{calls: 1, writer: &writer{id: o.id, service: s, first: o.next, share: func(roomwire.LogBatch) {}}}
 	l.close = func() {
+		end(nil)
 		stopWatching()
 		endpoint.Close()
 	}

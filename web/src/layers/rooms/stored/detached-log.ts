@@ -1,5 +1,7 @@
+import type { HyrouteError } from "../../../base/errors.ts";
 import type { Change, Port } from "../../port.ts";
 import { labelOf } from "../errors.ts";
+import { loginWatch } from "../login-watch.ts";
 import type { Secret } from "../secret.ts";
 import { earlierChanges, noteChange } from "./earlier.ts";
 import { Eraser } from "./erase.ts";
@@ -17,6 +19,7 @@ export class DetachedLog implements LogChanges {
   readonly #writer: Writer;
   readonly #eraser: Eraser;
   readonly #end: () => void;
+  readonly #watchLogin: () => Promise<void>;
   #pending = 0;
 
   constructor(port: Port, room: string, secret: Secret | undefined, outside: SharedId | undefined, ended: () => void) {
@@ -36,6 +39,8 @@ export class DetachedLog implements LogChanges {
       endpoint.close();
       ended();
     };
+    this.#watchLogin = loginWatch(port, room, (error) => this.#stop(error));
+    void this.#watchLogin();
   }
 
   changed(change: Change): void {
@@ -44,10 +49,13 @@ export class DetachedLog implements LogChanges {
       this.#writer.sendAll();
       this.#eraser.sendAll();
     }
-    if (change === "stop") {
-      this.#service.stop(this.#port.stopped()!);
-      this.#writer.stop();
-    }
+    if (change === "down") void this.#watchLogin();
+    if (change === "stop") this.#stop(this.#port.stopped()!);
+  }
+
+  #stop(error: HyrouteError): void {
+    this.#service.stop(error);
+    this.#writer.stop();
   }
 
   appendWith(value: unknown, _terms: undefined, named?: (id: string) => void): Promise<string> {
