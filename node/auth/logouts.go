@@ -13,9 +13,10 @@ import (
 )
 
 var (
-	errLoggedOut   = fmt.Errorf("%w: the user was logged out, and needs a token with a later iat", ErrRevoked)
-	errNoIssueTime = fmt.Errorf("%w: the user was logged out, so its tokens need a time of issue (iat), "+
-		"and this one has none", ErrRevoked)
+	errLoggedOut = fmt.Errorf("%w: the user was logged out or told to renew, and needs a token with a later iat",
+		ErrRevoked)
+	errNoIssueTime = fmt.Errorf("%w: the user was logged out or told to renew, so its tokens need a time of issue "+
+		"(iat), and this one has none", ErrRevoked)
 	errUndated = invalidToken("this node has forgotten old logouts, and needs a time of issue (iat) in seconds " +
 		"that is not in the future")
 )
