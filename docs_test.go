@@ -117,6 +117,22 @@ func TestIndexNamesEveryPage(t *testing.T) {
 	}
 }
 
+// The manual stays short enough to read. These limits do not rise: remove a rare case, or move it to a doc comment.
+func TestManualIsShort(t *testing.T) {
+	limits := map[string]int{"docs": 45_000, "docs/internals": 48_000}
+	words := map[string]int{}
+	for _, name := range files(t) {
+		if path.Ext(name) == ".md" {
+			words[path.Dir(name)] += len(strings.Fields(string(read(t, name))))
+		}
+	}
+	for folder, limit := range limits {
+		if words[folder] == 0 || words[folder] > limit {
+			t.Errorf("%s has %d words; the limit is %d", folder, words[folder], limit)
+		}
+	}
+}
+
 // The backend in the manual is the first program in Go that people copy.
 func TestManualsBackendCompiles(t *testing.T) {
 	tier.Integration(t)

@@ -15,6 +15,10 @@ import (
 
 // A corkedConn is the TCP connection below a WebSocket, with batched reads and writes. Close can be called at
 // any time, even while the WebSocket on top of the connection is blocked.
+//
+// Pings, fragments and small binary messages are written past coder/websocket, and a close frame is recognized by its
+// bytes. Before upgrading that library, verify that it still writes each control frame with one call, keeps no buffered
+// bytes after a message, and passes unsolicited pongs to OnPongReceived.
 type corkedConn struct {
 	net.Conn
 	in    io.Reader // reads from Conn

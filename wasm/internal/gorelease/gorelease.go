@@ -13,8 +13,8 @@ import (
 )
 
 // verified are the releases whose runtime layout and instruction patterns the rewriters were compared with. Another
-// release can pass their structural checks and still move data, or resume a goroutine elsewhere. CONTRIBUTING.md says
-// what to verify before adding one.
+// release can pass their structural checks and still move data, or resume a goroutine elsewhere. README.md says what to
+// verify before adding one.
 var verified = []string{"go1.26", "go1.27"}
 
 var release = regexp.MustCompile(`go1\.\d+`)

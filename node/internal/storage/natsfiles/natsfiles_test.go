@@ -72,7 +72,7 @@ func check(t *testing.T, folder natsfiles.Folder) []natsfiles.Damage {
 
 func TestTheServerVersionIsVerified(t *testing.T) {
 	if !natsfiles.KnowsVersion(server.VERSION) {
-		t.Fatalf("nats-server %s is not verified; see \"Upgrading nats-server\" in CONTRIBUTING.md", server.VERSION)
+		t.Fatalf("nats-server %s is not verified; see README.md in this package", server.VERSION)
 	}
 }
 

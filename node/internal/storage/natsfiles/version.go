@@ -8,7 +8,7 @@ import (
 )
 
 // verifiedVersions are the releases of nats-server whose private file formats this package was compared with. Even a
-// patch release can change them. CONTRIBUTING.md says what to verify before adding one.
+// patch release can change them. README.md says what to verify before adding one.
 var verifiedVersions = []string{"2.15.3", "2.15.4"}
 
 // KnowsVersion reports whether this package can judge the files of that release of nats-server.
