@@ -54,7 +54,7 @@ type Config struct {
 	STUNPort int
 	// Cluster replaces Engine, which must then be nil, and is closed with the node. It is nil for a single node.
 	Cluster Cluster
-	// TopicService is the address at which this node serves its own clients' plain subscriptions, or zero.
+	// TopicService is the address at which this node serves its own clients' non-durable subscriptions, or zero.
 	TopicService address.Address
 }
 

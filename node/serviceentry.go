@@ -27,7 +27,7 @@ func appendServiceEntry(n *Node, body []byte) []byte {
 	return append(body, "}}"...)
 }
 
-// appendTopicService appends the handshake's members that name this node's service for plain subscriptions.
+// appendTopicService appends the handshake's members that name this node's service for non-durable subscriptions.
 func appendTopicService(n *Node, body []byte) []byte {
 	service := n.config.TopicService
 	if service.IsZero() {

@@ -9,11 +9,11 @@ type nodeFeatures struct {
 	Marks    bool   // it measures the socket, which it does unless that is within its process
 	Run      string // identifies its process
 
-	// Topics is the address of its own service for plain subscriptions, in a cluster.
+	// Topics is the address of its own service for non-durable subscriptions, in a cluster.
 	Topics, TopicsPrekey string
 }
 
-// Topics returns the address of the node's own service for plain subscriptions, or "" if it has none.
+// Topics returns the address of the node's own service for non-durable subscriptions, or "" if it has none.
 func (s *Socket) Topics() string { return s.node.Topics }
 
 // Topics is Socket.Topics for the latest connection. known is false before the first.

@@ -24,7 +24,7 @@ const (
 
 	DepartedClients   // sessions and keys of clients that have left
 	OfflineNames      // registry entries that are disconnected
-	AbsentSubscribers // plain subscriptions of clients that are offline, and their messages
+	AbsentSubscribers // non-durable subscriptions of clients that are offline, and their messages
 )
 
 var kindNames = [...]string{

@@ -125,7 +125,7 @@ type Limits struct {
 	TransactionSize int           `yaml:"transactionSize" unit:"bytes"` // open transactions of one client
 	SessionExpiry   time.Duration `yaml:"sessionExpiry"`                // of an offline MQTT session
 
-	// SubscriptionExpiry is how long a plain subscription of a JavaScript or Go client outlasts its connection.
+	// SubscriptionExpiry is how long a non-durable subscription of a JavaScript or Go client outlasts its connection.
 	SubscriptionExpiry time.Duration `yaml:"subscriptionExpiry"`
 }
 

@@ -36,7 +36,7 @@ func (r *Resolver) WebhookSource(text string) (address.Reading, error) {
 	case from.Host != "":
 		err = errors.New("belongs to another node; a local name has three slashes")
 	case from.Temporary, from.Queue != "":
-		err = errors.New("is temporary or a named queue; give a plain queue or topic")
+		err = errors.New("is temporary or a named queue; give an ordinary queue or topic")
 	case from.Parameters != "":
 		err = errors.New("has parameters; put those in addresses")
 	case from.Pattern && from.Routing == address.Anycast:

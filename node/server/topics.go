@@ -16,8 +16,8 @@ import (
 // topicsName is the name of a node's topic service, below the URL of its rooms' runtime.
 const topicsName = "topics"
 
-// nodeTopics serves the plain subscriptions of this node's own clients, from a broker that mirrors the queue owner's
-// histories. A single node has a nil *nodeTopics.
+// nodeTopics serves the non-durable subscriptions of this node's own clients, from a broker that mirrors the queue
+// owner's histories. A single node has a nil *nodeTopics.
 type nodeTopics struct {
 	nativeService
 	network *topics.Network

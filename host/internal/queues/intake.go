@@ -43,7 +43,7 @@ func (cl *Client) NewIntake(ctx context.Context, at address.Destination, handler
 		o.Concurrency, o.Credit = concurrency, concurrency
 		return cl.Consume(ctx, at, handle, o)
 	}
-	// Running work may wait for a temporary queue, or for a plain subscription that it makes during a drain.
+	// Running work may wait for a temporary queue, or for a non-durable subscription that it makes during a drain.
 	private := at.Temporary || !first.shared && cl.earlierCalls.Load() != nil
 	if !private {
 		cl.intakes.Store(in, nil)

@@ -16,7 +16,7 @@ type itemHead struct {
 
 type packet = feed.Packet[itemHead]
 
-// A topicFeed runs the handler of a plain subscription for the deliveries that come in a feed.
+// A topicFeed runs the handler of a non-durable subscription for the deliveries that come in a feed.
 type topicFeed struct {
 	feed.Receiver[itemHead]
 	consumer *Consumer

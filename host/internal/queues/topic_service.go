@@ -10,8 +10,8 @@ import (
 
 var errMoved = errors.New("the runtime has moved to another node")
 
-// A topicService serves plain subscriptions at one node of a cluster, for as long as the runtime is connected there.
-// nil stands for the queue owner's service.
+// A topicService serves non-durable subscriptions at one node of a cluster, for as long as the runtime is connected
+// there. nil stands for the queue owner's service.
 type topicService struct {
 	address string
 	moves   uint64          // see positions.Request

@@ -11,7 +11,7 @@ import java.util.Map;
 import org.apache.qpid.jms.message.JmsMessageSupport;
 import org.junit.Test;
 
-/** Plain, durable and shared subscriptions. */
+/** Non-durable, durable and shared subscriptions. */
 public final class Subscriptions extends Scenario {
   private Connection identified() throws JMSException {
     return connect("jms.clientID=" + name);

@@ -1,5 +1,5 @@
-// Package topics opens the history of a filter for a plain subscription, at the queue owner or at the subscriber's own
-// node (docs/internals/positions.md).
+// Package topics opens the history of a filter for a non-durable subscription, at the queue owner or at the
+// subscriber's own node (docs/internals/positions.md).
 //
 // An [Owner] has the histories, and decides where a subscriber may continue. Each node of a cluster has a [Mirror],
 // whose link to the Owner copies the histories that its own subscribers need. At the owner, an outlet is the other end

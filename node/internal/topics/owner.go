@@ -18,7 +18,7 @@ const defaultExpiry = 150 * time.Second
 // longestLag is the most by which a node's lag extends an absence.
 const longestLag = time.Minute
 
-// Expiry returns how long a plain subscription outlasts its connection.
+// Expiry returns how long a non-durable subscription outlasts its connection.
 func Expiry(r *destinations.Resolver) time.Duration {
 	return cmp.Or(r.Limits().SubscriptionExpiry, defaultExpiry)
 }

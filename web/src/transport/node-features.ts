@@ -10,7 +10,7 @@ export interface NodeFeatures {
   readonly marks?: boolean;
   /** Identifies its process. */
   readonly run?: unknown;
-  /** The address of its own service for plain subscriptions, in a cluster. */
+  /** The address of its own service for non-durable subscriptions, in a cluster. */
   readonly topics?: string | undefined;
   readonly topicsPrekey?: unknown;
 }

@@ -1,4 +1,4 @@
-// Plain subscriptions on three nodes, where each subscriber's own node serves it.
+// Non-durable subscriptions on three nodes, where each subscriber's own node serves it.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -133,7 +133,7 @@ func (s *Service) deleteTemporaries(c *client, chosen func(temporary) bool) {
 }
 
 // Present tells the service whether a runtime is connected. A disconnected runtime gets no more messages from shared
-// queues. After a grace period, its plain subscriptions and temporary queues are parked, and all else ends.
+// queues. After a grace period, its non-durable subscriptions and temporary queues are parked, and all else ends.
 func (s *Service) Present(runtime string, is bool) {
 	url, err := address.Parse(runtime)
 	if err != nil || s.ignores(url) {

@@ -92,7 +92,7 @@ func (r *request) startConsumer(
 	c *client, from destinations.Resolution, to address.Address,
 ) (cons *consumer, err error) {
 	if r.Observe && (r.Durable != "" || isShared(from)) {
-		return nil, errors.New("observe needs a plain subscription to a topic")
+		return nil, errors.New("observe needs a non-durable subscription to a topic")
 	}
 	if from.Temporary && from.Effect == destinations.Made {
 		if err := r.own(c, from.Destination); err != nil {

@@ -74,7 +74,7 @@ func TestAPublishThatStoresNothingWritesNothingAndItsRepeatIsMarked(t *testing.T
 		}
 		subscribe()
 		if n := writes("topic:///t", "new", 1); n != 0 {
-			t.Errorf("a publish to a plain subscriber wrote %d entries", n)
+			t.Errorf("a publish to a non-durable subscriber wrote %d entries", n)
 		}
 		writes("topic:///t", "new", 2)
 		writes("topic:///t", "old client", 0)

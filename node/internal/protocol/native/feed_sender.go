@@ -14,8 +14,8 @@ import (
 // and permissions still apply.
 const maxUnsent = 64
 
-// A feedSender sends the deliveries of a plain subscription in a feed. The client's one handler takes them in order,
-// so a position settles them. topicFeeds.mu guards its fields, and the consumer's window.
+// A feedSender sends the deliveries of a non-durable subscription in a feed. The client's one handler takes them in
+// order, so a position settles them. topicFeeds.mu guards its fields, and the consumer's window.
 type feedSender struct {
 	*consumer
 	all        *topicFeeds

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// An outage is what a plain subscription's sessionSender needs in order to outlast the session. A delivery that the
-// session has lost is sent again with the same number, so that a current client can skip it if it had arrived.
+// An outage is what a non-durable subscription's sessionSender needs in order to outlast the session. A delivery that
+// the session has lost is sent again with the same number, so that a current client can skip it if it had arrived.
 type outage struct {
 	holds    bool // nothing is sent
 	ending   bool // the client is back, but the session may still lose deliveries that later ones must not pass

@@ -9,15 +9,15 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// A parking is the state of a plain subscription, or of a temporary queue's consumer, that waits for its client beyond
-// the grace period. Its queue collects messages, but counts against no limit that could refuse anyone (see
+// A parking is the state of a non-durable subscription, or of a temporary queue's consumer, that waits for its client
+// beyond the grace period. Its queue collects messages, but counts against no limit that could refuse anyone (see
 // broker.Queue.SetAbsent).
 type parking struct {
 	expiry *lag.Timer
 }
 
-// depart parks the temporary queues of a client that has been away since the given time, and the plain subscriptions
-// that it cannot resume from a history. It ends all else.
+// depart parks the temporary queues of a client that has been away since the given time, and the non-durable
+// subscriptions that it cannot resume from a history. It ends all else.
 func (s *Service) depart(c *client, since time.Time) {
 	if c.departed {
 		return

@@ -11,7 +11,7 @@ import (
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
-// isMirror reports whether this is a node's own service for plain subscriptions, whose broker has no publishers.
+// isMirror reports whether this is a node's own service for non-durable subscriptions, whose broker has no publishers.
 func (s *Service) isMirror() bool {
 	_, mirrors := s.Topics.(*topics.Mirror)
 	return mirrors
@@ -29,7 +29,8 @@ func checkMirrored(r *request) error {
 	return nil
 }
 
-// takesPositions reports whether a new consumer's deliveries get positions. All other plain subscriptions are parked.
+// takesPositions reports whether a new consumer's deliveries get positions. All other non-durable subscriptions are
+// parked.
 func takesPositions(r *request, from destinations.Resolution, scope *broker.Scope) bool {
 	s := r.service
 	able := s.Topics != nil && len(s.feeds) > 0 && r.Positions && r.Receipts && r.Concurrency == 1

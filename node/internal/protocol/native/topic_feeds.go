@@ -42,7 +42,7 @@ type encoding struct {
 	expires  int64
 }
 
-// StartFeeds lets plain subscriptions use feeds until done is closed. It is for the node's own runtime, and must
+// StartFeeds lets non-durable subscriptions use feeds until done is closed. It is for the node's own runtime, and must
 // precede the first Handle.
 func (s *Service) StartFeeds(done <-chan struct{}, hub *fanout.Hub, connections *feed.Connections) {
 	for range feedShards {

@@ -23,8 +23,8 @@ const (
 	unwanted             = "unwanted"
 )
 
-// A subscriber is a program with one plain, durable or federated subscription, perhaps with a pattern or a selector. It
-// plays one seed.
+// A subscriber is a program with one non-durable, durable or federated subscription, perhaps with a pattern or a
+// selector. It plays one seed.
 type subscriber struct {
 	run
 	t         *testing.T

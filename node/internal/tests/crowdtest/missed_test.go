@@ -107,8 +107,8 @@ type audience struct {
 }
 
 // After each drawn fault, every subscriber has all messages or was told, and gets the next one. A fault that can lose
-// nothing causes no warning, and no plain subscriber gets a message twice or out of order. None gets what was published
-// before it subscribed, or while it lacked the permission.
+// nothing causes no warning, and no non-durable subscriber gets a message twice or out of order. None gets what was
+// published before it subscribed, or while it lacked the permission.
 func TestASubscriberMissesNothingOrIsTold(t *testing.T) {
 	tier.Integration(t)
 	for seed := range tier.EachSeed(12) {

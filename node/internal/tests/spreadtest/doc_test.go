@@ -1,2 +1,2 @@
-// Package spreadtest checks plain subscriptions in a cluster, where each subscriber's own node serves it.
+// Package spreadtest checks non-durable subscriptions in a cluster, where each subscriber's own node serves it.
 package spreadtest

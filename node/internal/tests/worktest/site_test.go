@@ -80,7 +80,7 @@ func (s *site) consume(q broker.Queue) *client {
 	return c
 }
 
-// subscribe does what a node does for a plain subscription.
+// subscribe does what a node does for a non-durable subscription.
 func (s *site) subscribe(name string) (c *client, leave func()) {
 	hold, err := s.HoldHistory(name, false, "")
 	s.check(err)

@@ -6,7 +6,7 @@ import { readProperty } from "./properties.ts";
 
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** Where a plain subscription can continue. */
+/** Where a non-durable subscription can continue. */
 export interface Place {
   /** Identifies the series of positions. */
   readonly history: number;

@@ -191,7 +191,7 @@ export class DestinationService implements Layer, Work {
     const intake = new Intake(consumer, (concurrency) =>
       this.#consume(at, handler, { ...options, concurrency, credit: concurrency }),
     );
-    // Running work may wait for a temporary queue, or for a plain subscription that it makes during a drain.
+    // Running work may wait for a temporary queue, or for a non-durable subscription that it makes during a drain.
     const isPrivate = at.startsWith("temp-") || (this.#earlierCalls && !consumer.leased);
     if (!isPrivate) this.#intakes.add(intake);
     return { close: (how) => intake.close(how ?? {}, () => this.#intakes.delete(intake)) };

@@ -1,4 +1,4 @@
-// Where a plain subscription can continue (docs/internals/positions.md). internal/positions has the same in Go.
+// Where a non-durable subscription can continue (docs/internals/positions.md). internal/positions has the same in Go.
 import type { Job, Place } from "./delivered.ts";
 import type { Grant } from "./lease.ts";
 

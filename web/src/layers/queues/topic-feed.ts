@@ -20,9 +20,9 @@ export interface TopicFeedHooks {
 }
 
 /**
- * Takes the deliveries of a plain subscription from a feed, and tells the node the position. A report on the socket
- * says that a packet is handled, so a request is needed for packets from the session, and for those that the handler is
- * late for.
+ * Takes the deliveries of a non-durable subscription from a feed, and tells the node the position. A report on the
+ * socket says that a packet is handled, so a request is needed for packets from the session, and for those that the
+ * handler is late for.
  */
 export class TopicFeed {
   readonly items: ItemFeed<Job>;

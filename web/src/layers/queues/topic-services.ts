@@ -1,7 +1,7 @@
 import type { Port } from "../port.ts";
 import type { Requests } from "./requests.ts";
 
-/** In a cluster, each node serves the plain subscriptions of its own clients. This follows the runtime's node. */
+/** In a cluster, each node serves the non-durable subscriptions of its own clients. This follows the runtime's node. */
 export class TopicServices {
   /** How often the runtime has turned to another node's service. */
   moves = 0;
