@@ -199,6 +199,19 @@ func TestAConsumerEndsIfThePeerRefusesItLater(t *testing.T) {
 	})
 }
 
+func TestAConsumerThatEndsWhileSuspendedHearsOfItWhenItResumes(t *testing.T) {
+	withPair(t, "", func(t *testing.T, p *pair) {
+		c := p.consume(0)
+		c.Suspend()
+		p.refuseConsumers()
+		c.Suspend()
+		c.Resume(c)
+		if err := c.endedBy(); err == nil || !strings.Contains(err.Error(), "exclusive") {
+			t.Errorf("the consumer has ended with %v", err)
+		}
+	})
+}
+
 func TestThePeerRequeuesWhatAStoppedNodeHeld(t *testing.T) {
 	for name, x := range map[string]struct {
 		stop   func(p *pair)

@@ -29,6 +29,7 @@ type outlet struct {
 	ready    []*broker.Delivery // deliveries that wait for credit
 	drain    *drain
 	closed   bool
+	untold   error // the cause of an end during a suspension
 }
 
 func newOutlet(b *budget.Budget, r broker.Receiver, s *broker.Selector) (*outlet, error) {
@@ -118,6 +119,7 @@ func (o *outlet) Resume(r broker.Receiver) {
 	defer o.mu.Unlock()
 	o.receiver = r
 	o.credit = 0
+	o.tellEnd()
 	o.wake()
 }
 
@@ -133,11 +135,20 @@ func (o *outlet) end(cause error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if cause != nil && !o.closed {
-		broker.NotifyEnd(o.receiver, cause)
+		o.untold = cause
+		o.tellEnd()
 	}
 	o.finishDrain()
 	o.closed = true
 	o.credit = 0
 	o.ready = nil
 	o.wake()
+}
+
+// tellEnd passes on the cause of the end, once there is a receiver. The caller must hold o.mu.
+func (o *outlet) tellEnd() {
+	if o.untold != nil && o.receiver != nil {
+		broker.NotifyEnd(o.receiver, o.untold)
+		o.untold = nil
+	}
 }
