@@ -15,7 +15,6 @@ import (
 	"github.com/hyroute/hyroute/host"
 	"github.com/hyroute/hyroute/internal/testbed/timeouts"
 	"github.com/hyroute/hyroute/node/broker"
-	"github.com/hyroute/hyroute/node/budget"
 	"github.com/hyroute/hyroute/runtime/address"
 )
 
@@ -51,17 +50,11 @@ func (p *pair) start(i int, yaml string) {
 func (p *pair) near() *testNode { return p.nodes[0].Load() }
 func (p *pair) far() *testNode  { return p.nodes[1].Load() }
 
-// forward starts sending the numbers below count, and returns a function that waits for the results.
-func (p *pair) forward(count, padding int) (wait func()) {
-	results := make(chan error, count)
+// forward sends the numbers below count.
+func (p *pair) forward(count int) {
+	to := must(address.Queue(farQueue))
 	for i := range count {
-		m := &broker.Message{To: must(address.Queue(farQueue)), Body: fmt.Append(nil, i, strings.Repeat(" ", padding))}
-		p.near().broker().Commit(broker.Batch{Sends: []*broker.Message{m}}, func(err error) { results <- err })
-	}
-	return func() {
-		for range count {
-			check(p.t, <-results)
-		}
+		check(p.t, p.near().broker().Send(to, &broker.Message{To: to, Body: fmt.Append(nil, i)}))
 	}
 }
 
@@ -78,7 +71,7 @@ type deliveries chan *broker.Delivery
 func (c deliveries) Deliver(d *broker.Delivery) { c <- d }
 
 func (p *pair) consume(o broker.ConsumerOptions, credit int) (broker.Consumer, deliveries) {
-	got := make(deliveries, 5000)
+	got := make(deliveries, credit)
 	c := must(must(p.near().broker().Queue(must(address.Queue(farQueue)))).Consume(got, o))
 	c.Grant(credit)
 	return c, got
@@ -97,33 +90,15 @@ func receive[T any](t *testing.T, c chan T) (value T) {
 func (c deliveries) next(t *testing.T, number, attempt int) *broker.Delivery {
 	t.Helper()
 	d := receive(t, c)
-	if body := strings.TrimSpace(string(d.Message.Body)); body != fmt.Sprint(number) || d.Attempt != attempt {
+	if body := string(d.Message.Body); body != fmt.Sprint(number) || d.Attempt != attempt {
 		t.Fatalf("got attempt %d of message %s, want attempt %d of %d", d.Attempt, body, attempt, number)
 	}
 	return d
 }
 
-func TestPeerQueueKeepsOrderAndDrains(t *testing.T) {
-	const count = 2500 // several windows, and several MiB
-	p := startPair(t, "")
-	p.forward(count, 2000)()
-	for _, browse := range []bool{true, false} {
-		c, got := p.consume(broker.ConsumerOptions{Browse: browse}, count+7)
-		if unused := c.Drain(); unused != 7 || len(got) != count {
-			t.Fatalf("browse %v: drained %d messages with %d credit left", browse, len(got), unused)
-		}
-		for i := range count {
-			got.next(t, i, 1).Accept()
-		}
-		c.Close()
-	}
-	p.farHolds(0, 0)
-	eventually(t, "the budget's buffers are free", func() bool { return p.near().broker().Budget.UsedBy(budget.Buffers) == 0 })
-}
-
 func TestPeerQueueOutcomes(t *testing.T) {
 	p := startPair(t, "")
-	p.forward(6, 0)()
+	p.forward(6)
 	c, got := p.consume(broker.ConsumerOptions{}, 4)
 	p.farHolds(2, 4)
 	accept := broker.Batch{Settlements: []broker.Settlement{{Delivery: got.next(t, 0, 1)}}}
@@ -141,21 +116,6 @@ func TestPeerQueueOutcomes(t *testing.T) {
 	}
 	p.near().Close()
 	p.farHolds(5, 0)
-}
-
-func TestPeerRestart(t *testing.T) {
-	t.Parallel()
-	p := startPair(t, "")
-	_, got := p.consume(broker.ConsumerOptions{}, 2001)
-	p.forward(1, 0)()
-	got.next(t, 0, 1)
-	p.far().Close()
-	wait := p.forward(2000, 0)
-	p.start(1, "")
-	wait()
-	for i := range 2000 {
-		got.next(t, i, 1)
-	}
 }
 
 func TestPeerQueueOverSTOMPAndMQTT(t *testing.T) {

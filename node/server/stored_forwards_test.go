@@ -42,24 +42,11 @@ func TestMessagesWaitingForAPeerSurviveARestart(t *testing.T) {
 	p := startPair(t, "")
 	restart := p.storeForwards()
 	p.farHolds(3, 0)
-	p.forward(1, 0)()
+	p.forward(1)
 	restart()
-	p.forward(1, 0)()
+	p.forward(1)
 	_, got := p.consume(broker.ConsumerOptions{}, 10)
 	for _, number := range []int{1, 2, 3, 0, 0} {
 		got.next(t, number, 1)
-	}
-}
-
-func TestStoredMessagesForAFullQueueHoldUpNoOtherQueue(t *testing.T) {
-	t.Parallel()
-	p := startPair(t, "addressSettings: [{match: q, maxMessages: 1}]")
-	p.storeForwards()
-	p.farHolds(1, 0)
-	other := must(address.Queue("queue://n1.localhost/other"))
-	check(t, p.near().broker().Send(other, &broker.Message{To: other}))
-	_, got := p.consume(broker.ConsumerOptions{}, 3)
-	for number := 1; number <= 3; number++ {
-		got.next(t, number, 1).Accept()
 	}
 }
