@@ -35,18 +35,18 @@ func TestAMessageKeepsItsPropertiesThereAndBack(t *testing.T) {
 		sent.Headers = []broker.Header{{Key: "colour", Value: "red"}}
 		sent.ContentType, sent.CorrelationID, sent.Group, sent.ID, sent.Type = "text/plain", "c", "g", "id", "type"
 		sent.ReplyTo, sent.User = "queue:///answers", "alice"
-		sent.DeliverAt, sent.Expires = time.Now().Add(time.Second).UnixMilli(), time.Now().Add(time.Hour)
+		sent.DeliverAt, sent.Expires = time.Now().Add(5*time.Second).UnixMilli(), time.Now().Add(time.Hour)
 		testbed.Check(t, p.near.Send(farQueue, sent))
 		local := numbered(localQueue, 2)
 		local.ReplyTo, local.User = "queue:///answers", "bob"
 		testbed.Check(t, p.farBroker().Send(localQueue, local))
 
 		c := p.consume(2)
-		pass(roundTrip)
+		pass(time.Second)
 		if got := c.expect(2)[0].Message; got.ReplyTo != "queue://"+farDomain+"/answers" || got.User != "" {
 			t.Errorf("the peer's message has the reply address %q and the user %q", got.ReplyTo, got.User)
 		}
-		pass(time.Second)
+		pass(5 * time.Second)
 		got := c.expect(1)[0].Message
 		properties := func(m *broker.Message) []any {
 			return []any{m.To, m.Headers, m.ContentType, m.CorrelationID, m.Group, m.ID, m.Type}
