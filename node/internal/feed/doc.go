@@ -1,5 +1,5 @@
-// Package feed carries ordered streams of records from a node to its clients (docs/internals/feeds.md). Rooms, plain
-// topic subscriptions and log followers each supply a [Source].
+// Package feed carries ordered streams of records from a node to its clients (docs/internals/feeds.md). Rooms,
+// non-durable subscriptions and log followers each supply a [Source].
 //
 // A [Feed] cuts its source's records into numbered packets. It writes them straight to the client's socket, which is
 // cheap but guarantees nothing, and repeats them in the client's session after any doubt. A [Feeder] sends the packets
