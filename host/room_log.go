@@ -158,7 +158,8 @@ func (l *RoomLog) Append(ctx context.Context, values ...any) (err error) {
 
 // Append adds an entry to the log of a room without joining it, and returns when the node has stored it. The permission
 // "append" is enough. It waits for a node that is away. If ctx ends first, the entry may still be stored. A room with a
-// secret refuses it. It fails with Unauthorized if the node keeps refusing the login.
+// secret refuses it. It fails with Unauthorized if the node keeps refusing the login; with Maybe, a later login may
+// store the entry.
 func (r *Runtime) Append(ctx context.Context, room string, value any) error {
 	if err := roomwire.CheckName(room); err != nil {
 		return &Error{Code: BadAddress, To: rooms.Label(room), Reason: "bad-name", Err: err}

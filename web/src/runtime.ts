@@ -155,7 +155,7 @@ export class Runtime<in out App = Untyped, in out Own = Untyped> implements Asyn
   /**
    * Adds an entry to a room's log without joining the room. The permission `append` is enough. It waits for a node that
    * is away, and resolves when the entry is stored. Entries keep the order of the calls. A room with a secret refuses.
-   * It rejects with `unauthorized` if the node keeps refusing the login.
+   * It rejects with `unauthorized` if the node keeps refusing the login; with `maybe`, a later login may store it.
    */
   async append<Name extends NameIn<App, "rooms">>(room: Name, value: RoomEntry<App, Name>): Promise<void> {
     const client = this.#client;

@@ -146,10 +146,17 @@ test("an append from outside fails while the node keeps refusing the login, and 
   await assert.rejects((await open(t, url, { token: expired })).append("inbox.eve", 1), { code: "unauthorized" });
   let token = expired;
   const me = await open(t, url, { token: () => token });
-  await assert.rejects(me.append("inbox.eve", 2), { code: "unauthorized", reason: "token-refused" });
-  token = mint("alice");
-  await new Promise((resolve) => me.on("status", ({ status }) => status === "live" && resolve()));
-  await me.append("inbox.eve", 3);
+  // Each caller tries again at once. Its second try waits for the node, and so meets the good token.
+  async function appendTwice(value) {
+    await assert.rejects(me.append("inbox.zoe", "first"), { code: "unauthorized", reason: "token-refused" });
+    token = mint("alice");
+    await me.append("inbox.zoe", value);
+  }
+  await Promise.all([1, 2, 3].map(appendTwice));
+  const values = [];
+  for await (const { type, value } of (await (await me.join("inbox.zoe")).openLog()).read({ follow: false }))
+    if (type === "entry" && value !== "first") values.push(value);
+  assert.deepEqual(values, [1, 2, 3]);
 });
 
 test("no message is lost while a token function fails, is refused, refreshes and lets a token expire", async (t) => {

@@ -21,6 +21,7 @@ export class DetachedLog implements LogChanges {
   readonly #end: () => void;
   readonly #watchLogin: () => Promise<void>;
   #pending = 0;
+  #ended = false;
 
   constructor(port: Port, room: string, secret: Secret | undefined, outside: SharedId | undefined, ended: () => void) {
     const endpoint = port.open(`${port.self().runtime}/rooms/${randomId()}`);
@@ -35,11 +36,14 @@ export class DetachedLog implements LogChanges {
     this.#writer.holdUntil(earlierChanges(port, room));
     this.#eraser = new Eraser({ port, service, envelopes, label: labelOf(room) });
     this.#end = () => {
-      if (outside) outside.next = Math.max(outside.next, this.#writer.first);
+      if (this.#ended) return;
+      this.#ended = true;
+      if (outside) outside.next = Math.max(outside.next, this.#writer.first + this.#writer.pending);
       endpoint.close();
       ended();
     };
-    this.#watchLogin = loginWatch(port, room, (error) => this.#stop(error));
+    // A change that precedes a join waits as that join does: for as long as another token may come.
+    this.#watchLogin = loginWatch(port, room, (error) => (outside || !port.node().renewable) && this.#stop(error));
     void this.#watchLogin();
   }
 
@@ -56,6 +60,7 @@ export class DetachedLog implements LogChanges {
   #stop(error: HyrouteError): void {
     this.#service.stop(error);
     this.#writer.stop();
+    this.#end(); // now, or a caller that tries again would get the same error without waiting for the node
   }
 
   appendWith(value: unknown, _terms: undefined, named?: (id: string) => void): Promise<string> {
