@@ -71,6 +71,7 @@ type Sender struct {
 }
 
 // Pace counts a message against the rate limits, and returns when it may be sent. await, which may be nil, runs a wait.
+// The sender reserves its turn. If it tried again instead, all devices of one user would wake for each message.
 func (s Sender) Pace(login *auth.Login, bytes int, await func(wait func())) (err error) {
 	longest := NoDeadline
 	if !s.Deadline.IsZero() {

@@ -38,7 +38,8 @@ var conditions = []struct {
 	{broker.ErrSelector, codec.InvalidField},
 }
 
-// wireError returns what to tell a client about an error.
+// wireError returns what to tell a client about an error. Qpid JMS needs particular conditions to throw the right
+// exceptions.
 func wireError(err error, jms bool) codec.Error {
 	if e, ok := errors.AsType[*codec.Error](err); ok {
 		return *e
