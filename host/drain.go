@@ -31,7 +31,7 @@ const (
 )
 
 // Drain is Close for a deploy. Running listeners, jobs and streams get 20 s to finish, and all other work goes to the
-// next run. See docs/addresses.md.
+// next run. See docs/addresses.md. With Options.Store, the runtime keeps its names and its messages.
 func (r *Runtime) Drain() error {
 	var endpoints []*Endpoint
 	r.onLoop(func(l *loop) {

@@ -65,11 +65,14 @@ type Options struct {
 	// Policy is the routing policy, as for Runtime.SetPolicy. It applies from the first message.
 	Policy string
 	// Decide is called, in its own goroutine, when a rule's decision is "ask". It returns Yes or No, or for a path also
-	// Upgrade, Wait, Only or Never. A nil function, or a minute without an answer, means No.
+	// Upgrade, Wait, Only or Never. A nil function, or a minute without an answer, means No. One sender can cause 250
+	// open questions.
 	Decide func(Question) string
-	// Module is the content of hyroute.wasm, to run the routing core under wazero. nil: the core that is linked in.
+	// Module is the content of hyroute.wasm, to run the routing core under wazero. nil: the core that is linked in. The
+	// memory of each runtime's instance can grow to 512 MiB.
 	Module []byte
-	// ModuleCache is a directory that caches the compiled Module. Damaged files in it are replaced. Empty: no cache.
+	// ModuleCache is a directory that caches the compiled Module. Damaged files in it are replaced. Empty: no cache. It
+	// holds native code, so let no other user write to it. It may be deleted at any time.
 	ModuleCache string
 	// Trace receives a recording of the core's input and output, for hyroute replay.
 	Trace io.Writer

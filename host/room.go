@@ -49,7 +49,8 @@ type Latest struct {
 }
 
 // Unordered is a Latest that may overtake the sender's other messages, so that lost packets and large messages do not
-// delay it. No member gets an older value of the key after a newer one, and the last one always arrives.
+// delay it. No member gets an older value of the key after a newer one, and the last one always arrives. Values over
+// 16 KiB keep their order.
 type Unordered Latest
 
 // A Room is a membership in a room (docs/rooms.md). Each sender's messages reach each member once and in order, or

@@ -23,7 +23,9 @@ const defaultAnswerTimeout = 15 * time.Second
 // defaultDeadline is the core's deadline for a message that sets none.
 const defaultDeadline = 30 * time.Second
 
-// A Draft is a message to send, with its options.
+// A Draft is a message to send, with its options. A Value that is sent as JSON may nest 128 levels deep. An error or a
+// struct without exported fields fails with UnsupportedPayload. Inside another value, such a struct arrives as {}, and
+// such an error in a field of the type error or any as {"name":"Error","message":...}.
 type Draft struct {
 	From  string // one of this runtime's addresses; empty: Runtime.Address
 	To    string // an address, or a name in this runtime's domain
@@ -160,7 +162,7 @@ func (r *Runtime) Send(ctx context.Context, to string, value any) error {
 }
 
 // Request sends a value and waits for the response. The error is an *Error, also for a response with a code of 400 or
-// above.
+// above. From a goroutine that a listener has started, a deadlock is reported only at the timeout.
 func (r *Runtime) Request(ctx context.Context, to string, value any) (*Message, error) {
 	return r.Ask(ctx, Draft{To: to, Value: value})
 }

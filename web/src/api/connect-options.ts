@@ -28,7 +28,10 @@ import type { Encryption } from "../transport/privacy.ts";
 export interface ConnectOptions extends ListenOptions {
   /** The last part of the runtime's address, or a full address. Default: the fingerprint of its key. */
   name?: string;
-  /** A login token (JWT), or a function that is called on each connection, before each expiry and after a refusal. */
+  /**
+   * A login token (JWT), or a function that is called on each connection, before each expiry and after a refusal. With
+   * a `store`, and in a page, `connect` waits up to 5 s for the function, because the key depends on the user.
+   */
   token?: Token | undefined;
   /** Called in place of `token` after the node has forbidden a join or subscription, to bypass a cache. */
   freshToken?: (() => string | Promise<string>) | undefined;
@@ -46,13 +49,19 @@ export interface ConnectOptions extends ListenOptions {
   module?: ModuleSource;
   /** 32 secret bytes to derive the key from. By default a page stores its key, and others get a new one each run. */
   seed?: Uint8Array;
-  /** Saves sessions and pending messages when the page unloads, and resumes them (see `Runtime.restored`). */
+  /**
+   * Saves sessions and pending messages when the page unloads, and resumes them (see `Runtime.restored`). A duplicated
+   * tab gets its own address.
+   */
   keep?: boolean;
   /** Keeps the key, sessions and pending messages across crashes, outside browsers (docs/storage.md). */
   store?: Store;
   /** Rules that apply from the first message (see `Runtime.setPolicy`). With them, `connect` waits for the module. */
   policy?: Policy;
-  /** Decides where a rule says `ask`. An error, or no answer within a minute, means no. */
+  /**
+   * Decides where a rule says `ask`. An error, or no answer within a minute, means no. One sender can cause 250 open
+   * questions.
+   */
   decide?: Decide;
   /** STUN and TURN servers to use in place of the node's. */
   iceServers?: { urls: string | string[]; username?: string; credential?: string }[];

@@ -13,7 +13,8 @@ export interface ReceivedFile {
 
 /**
  * Accepts a stream into the origin's private file system. If the transfer is cut off, the next offer of the same file
- * continues it, also after a reload. Where there is no such file system, this works like `stream.blob()`.
+ * continues it, also after a reload. Where there is no such file system, this works like `stream.blob()`. A file that
+ * exceeds the quota is refused before any of it is sent.
  *
  * @throws `interrupted` if the transfer is cut off, and `store` if the file cannot be written.
  * @example

@@ -12,7 +12,10 @@ type NodeUrl = Parameters<typeof connectWithModule>[0];
 /** The options of `connect` that `send` and `request` take too. */
 export type OneShotOptions = Pick<ConnectOptions, "token" | "domain" | "nodes" | "encryption" | "pins">;
 
-/** `connect` with the module built in. The runtime belongs to the request or Durable Object that creates it. */
+/**
+ * `connect` with the module built in. The runtime belongs to the request or Durable Object that creates it. In a
+ * request, close it before that ends.
+ */
 export function connect<App extends ValidSchema<App> = Untyped, Own extends NameIn<App, "endpoints"> = Untyped>(
   url: NodeUrl,
   options: ConnectOptions = {},

@@ -39,7 +39,11 @@ export class HyrouteObject<
     return this.#host.rendezvous.name;
   }
 
-  /** Runs each time the object is created or wakes. The other handlers and RPC methods wait for it. */
+  /**
+   * Runs each time the object is created or wakes. The other handlers and RPC methods wait for it. If it throws, the
+   * next event runs it again. A subscription gets its retained messages again at each start, and a log's reader begins
+   * where `read` says, so store its position.
+   */
   onStart(_me: Runtime<App, Own>): unknown {
     return undefined;
   }
@@ -79,7 +83,11 @@ export class HyrouteObject<
     return this.#host.call((me) => me.request(to, value, options));
   }
 
-  /** Disconnects and deletes all storage, including the key and pending messages. A later message starts afresh. */
+  /**
+   * Disconnects and deletes all storage, including the key and pending messages. A later message starts afresh. Running
+   * jobs have 25 s to finish, and count as done if the name is used again before that. Durable subscriptions stay at
+   * the node.
+   */
   destroy(): Promise<void> {
     return this.#host.destroy();
   }

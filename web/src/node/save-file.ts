@@ -13,7 +13,8 @@ const nextCleanups = new Map<string, number>();
 
 /**
  * Accepts a stream into the file at `path`, which appears or is replaced only when it is complete. If the transfer is
- * cut off, the next offer of the same file continues it, also after a restart.
+ * cut off, the next offer of the same file continues it, also after a restart. A file that exceeds the free disk space
+ * is refused before any of it is sent.
  *
  * @throws `interrupted` if the transfer is cut off, and `store` if the file cannot be written.
  * @example

@@ -69,6 +69,9 @@ function logOf(room: Room | null | undefined, last: number): Promise<RoomLog> {
  * a reconnect or a gap. The hook opens the log itself, so do not call `openLog` on the same room. Given
  * the whole result of `useRoom`, it takes changes even before the room is joined (docs/react.md).
  *
+ * A snapshot empties the list. It starts anew if the log is gone, or if it has missed more than 2,000 entries and more
+ * than `last`.
+ *
  * @example
  * ```tsx
  * import type { Room } from "hyroute";

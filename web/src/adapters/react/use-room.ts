@@ -53,6 +53,11 @@ const stateErrors = ["too-big", "unsupported-payload", "bad-option"];
  * Stays in a room while the component is mounted. A new `state` is published without rejoining. By default the hook
  * keeps trying to join. A failure is not thrown, but returned as `error` (docs/react.md).
  *
+ * A new name, `secret`, `directLimit` or `timeout` joins anew. So does a new `state` if the join has failed because of
+ * the last one. A `state` of undefined keeps the current one, and null clears it. One that differs on each render is
+ * sent after growing pauses of up to 30 s. If the room closes with the reason `token-refused`, the hook joins again
+ * once a token is accepted.
+ *
  * @example
  * ```tsx
  * import { useRoom, useRuntime } from "hyroute/react";

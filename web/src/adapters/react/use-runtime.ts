@@ -30,6 +30,10 @@ let closing: Promise<unknown> = Promise.resolve();
  * and defaults of `connect`. A failure is not thrown: `status` becomes `failed`, and `error` has the cause
  * (docs/react.md).
  *
+ * It keeps trying after `no-message-node`, `name-taken` and a failed token function, and after a failed download with
+ * pauses of up to 30 s. A new function for an option does not reconnect: the next call uses a new `token`, `decide`,
+ * `warning` or `trace`, and the next connection a new `module`, `WebSocket` or `RTCPeerConnection`.
+ *
  * @example
  * ```tsx
  * import { useRuntime } from "hyroute/react";

@@ -31,7 +31,9 @@ const preloadOptions: OptionNames<PreloadOptions> = { token: true, signal: true 
  * Resolves with what it has read. For the option `preloaded` of `useYjs`, pass that on, and give `null` as `doc`.
  *
  * A failure leaves `doc` as it was, so its provider can still load it. Rejects with `bad-option`, `no-message-node`,
- * `not-found` without `--api`, `unauthorized`, `aborted`, or `refused` with a reason such as `forbidden`.
+ * `not-found` without `--api`, `unauthorized`, `aborted`, or `refused` with a reason such as `forbidden`. It waits 10 s
+ * for an answer. With a `cache`, fill a second document that you only show: the cache would keep preloaded content as
+ * the user's own.
  *
  * @example
  * ```ts

@@ -20,7 +20,8 @@ export interface UseYjsOptions extends ProviderOptions {
   doc?: Doc | undefined;
   /**
    * The result of `preload`, or what a server has read with `GET logs/NAME.yjs`. The document has it from the first
-   * render on. If the log has been deleted since, the hook returns a new document.
+   * render on. If the log has been deleted since, the hook returns a new document. Edits to the old one are lost. It is
+   * read once for each name, so render the hook after `preload` has ended.
    */
   preloaded?: LogPage | null | undefined;
 }
@@ -53,7 +54,8 @@ const shared = new WeakSet<Doc>();
 
 /**
  * Shares a Yjs document while the component is mounted. It takes the options and defaults of `HyrouteProvider`. A
- * failure is not thrown, but returned as `error`.
+ * failure is not thrown, but returned as `error`. A `name` of null connects nothing. A stored document that the
+ * component leaves goes on saving while its runtime is open.
  *
  * @example
  * ```tsx

@@ -29,7 +29,10 @@ import { isCounted, Unsaved } from "./unsaved.ts";
 export interface ProviderOptions {
   /** An instance to share with other providers. By default the provider creates one, and destroys it. */
   awareness?: Awareness;
-  /** The application's cache of this document. A visit then downloads only what has changed. */
+  /**
+   * The application's cache of this document. A visit then downloads only what has changed. The provider waits up to
+   * 5 s for it to load.
+   */
   cache?: DocumentCache | undefined;
   /** False waits for a call of `connect`. Default true. */
   connect?: boolean;
@@ -39,7 +42,11 @@ export interface ProviderOptions {
   initialContent?: (doc: Doc) => unknown;
   /** As in `Runtime.join`. It encrypts the document and the awareness. */
   secret?: string;
-  /** False keeps the document only in the node's memory, where it ends with the room. Default true. */
+  /**
+   * False keeps the document only in the node's memory, where it ends with the room. Default true. With false,
+   * `whenSaved`, `cache` and `initialContent` fail with `bad-option`. A document that was stored before, or that
+   * another writer stores, is stored all the same.
+   */
   store?: boolean;
 }
 
@@ -69,6 +76,9 @@ export { preloadDocument };
  * Shares a Yjs document and its awareness with all providers of the same name, through the room `<name>.yjs`. The
  * constructor throws `bad-option` for an invalid argument. Later failures, such as `refused` with the reason
  * `forbidden` or `wrong-secret`, reject `whenSynced` and cause the event `error`.
+ *
+ * The provider waits out a node that is down, a taken name and a token function that fails. To give up, as when your
+ * server refuses a token, close the runtime. Remote changes have the provider as their transaction origin.
  *
  * @example
  * ```ts
@@ -261,7 +271,10 @@ export class HyrouteProvider {
     this.#setStatus("connecting");
   }
 
-  /** Delivers the changes and leaves the room. If some remain, `hasUnsyncedChanges` stays true. Never rejects. */
+  /**
+   * Delivers the changes and leaves the room. If some remain, `hasUnsyncedChanges` stays true. Never rejects. A
+   * provider that is still connecting delivers nothing, so a script awaits `whenSaved` first.
+   */
   disconnect(): Promise<void> {
     if (!this.#session) {
       if (this.#status !== "disconnected") this.#end();
@@ -278,7 +291,8 @@ export class HyrouteProvider {
 
   /**
    * Encrypts the stored document with another secret, or with null none, and connects again. The node switches in one
-   * step. Other members then get `wrong-secret`. It needs the permission `manage`.
+   * step. Other members then get `wrong-secret`. It needs the permission `manage`. After an error with `maybe`, either
+   * secret may be in force.
    */
   async changeSecret(secret: string | null): Promise<void> {
     if (secret !== null && (typeof secret !== "string" || !secret))

@@ -260,7 +260,7 @@ export interface Room<State = unknown, Value = Untyped, Entry = Untyped> {
   /**
    * Hands over the undelivered messages and the state, and leaves. After 10 s without progress it gives up, with the
    * warning `undelivered`. Never rejects. A page leaves on `pagehide`; to broadcast from your own listener of that
-   * event, add it before you call `join`.
+   * event, add it before you call `join`. A page that returns from the back/forward cache joins again, and gets `gap`.
    */
   leave(): Promise<void>;
 }

@@ -2,7 +2,10 @@ import type { Untyped } from "../../base/message.ts";
 // Streams of any size, as a layer above sessions (docs/streams.md). This file has their public types.
 import type { PartialFiles } from "../../base/partial-file.ts";
 
-/** What `sendStream` reads from. A `File` is a `Blob`, and a Node.js `Readable` is an async iterable. */
+/**
+ * What `sendStream` reads from. A `File` is a `Blob`, and a Node.js `Readable` is an async iterable. Reading begins
+ * when the receiver accepts, so leave a buffer unchanged until the call settles.
+ */
 export type StreamSource =
   Blob | ArrayBuffer | ArrayBufferView | ReadableStream<Uint8Array> | AsyncIterable<Uint8Array>;
 
@@ -50,7 +53,7 @@ export interface StreamOptions extends AcceptOptions {
   size?: number;
   /** Any JSON value. */
   metadata?: unknown;
-  /** Milliseconds for which the other end may be unreachable. Default 30,000. */
+  /** Milliseconds for which the other end may be unreachable. Default 30,000. At most an hour. */
   timeout?: number;
   /** `never` keeps the stream off direct connections. */
   wish?: "never";
@@ -65,7 +68,8 @@ export interface StreamSent {
 }
 
 /**
- * An offered stream. Call one of its four methods, `receiveFile` or `saveFile`, in the handler or later.
+ * An offered stream. Call one of its four methods, `receiveFile` or `saveFile`, in the handler or later. Handlers run
+ * concurrently, and one that throws declines or cancels its stream.
  *
  * @example
  * ```ts
