@@ -55,7 +55,8 @@ func (d *destinations) address(ip netip.Addr) bool {
 }
 
 // packet reports whether a packet that is for no allocation may be sent to an address. Unless private is set, it must
-// leave this host, whose other programs may rely on a firewall that the relay would bypass.
+// leave this host, whose other programs may rely on a firewall that the relay would bypass. The port does not matter,
+// because such a program may have one within the allocations' range.
 func (d *destinations) packet(to netip.Addr) bool {
 	ip := to.Unmap()
 	if !d.address(ip) {

@@ -41,7 +41,10 @@ export interface InboxHooks {
   paused(): boolean;
   /** Acknowledges a message, or refuses it for a reason. */
   answer(delivery: Delivery, refusal?: string): void;
-  /** Whether a final response acknowledges its request. */
+  /**
+   * Whether a final response acknowledges its request, which saves a frame. With saved state it does not, because the
+   * next run must get a message again whose listener had not finished.
+   */
   readonly responsesAcknowledge?: boolean;
   /** A run continues asynchronously. */
   busy(inbox: Inbox, run: Run): void;
