@@ -212,6 +212,19 @@ for (const [name, launch] of Object.entries({ Chromium: inChromium, Firefox: inF
       await alice.showsLines("hello (edited)", "mine", "one", "two", "three", "four");
       await alice.shows("[role=alert]", []);
     });
+
+    await t.test("stay in order if the node dies with one, and an offline page adds another", async () => {
+      node.child.kill("SIGSTOP");
+      await alice.say("five");
+      await alice.page.goto(`${origin}/src/style.css`);
+      await node.kill();
+      await alice.page.goto(alice.url);
+      await alice.say("six");
+      await alice.page.goto(`${origin}/src/style.css`);
+      await node.start();
+      await alice.page.goto(alice.url);
+      await alice.showsLines("hello (edited)", "mine", "one", "two", "three", "four", "five", "six");
+    });
   });
 }
 

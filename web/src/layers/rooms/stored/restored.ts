@@ -93,20 +93,25 @@ class Courier {
   readonly #pending = new Map<LastChange, LogService>();
   // The rooms with a repeated change, which the later ones may have overtaken.
   readonly #repeating = new Set<string>();
+  // By room, the changes up to the last saved one.
+  readonly #saved = new Map<string, unknown>();
   readonly #end: () => void;
   // Until then the saved requests are still whole in the session.
-  #disturbed = false;
+  #disturbed: boolean;
 
   constructor(port: Port) {
     const endpoint = port.open(`${port.self().runtime}/rooms/${randomId()}`);
     this.#port = port;
     this.#from = endpoint.address;
+    this.#disturbed = port.node().connected;
     const unwatch = port.watch((change) => {
       for (const [{ request, payload }, service] of this.#pending) {
+        // A restarted node gets the later changes of this page, but no saved request that its last run may have had.
+        const isFollowed = earlierChanges(port, request.room) !== this.#saved.get(request.room);
         if (change === "stop") service.stop(port.stopped()!);
-        else if (!this.#disturbed) break;
-        else if (change === "up" || change === "recheck") service.repeat();
-        else if (change === "hide" || change === "unload") service.postLast(request, payload).catch(() => undefined);
+        else if ((change === "up" || change === "recheck") && this.#disturbed) service.repeat();
+        else if ((change === "hide" || change === "unload") && (this.#disturbed || isFollowed))
+          service.postLast(request, payload).catch(() => undefined);
       }
       this.#disturbed ||= change === "up" || port.node().connected;
     });
@@ -126,6 +131,7 @@ class Courier {
       if (this.#pending.size === 0) this.#end();
     });
     noteChange(this.#port, room, outcome);
+    this.#saved.set(room, earlierChanges(this.#port, room));
     return outcome;
   }
 
