@@ -158,7 +158,7 @@ func (o *outbox) answerReceived(ev *AnswerReceived) {
 }
 
 // reasons maps the failures of the session layer to error codes.
-var reasons = map[session.Outcome]string{
+var reasons = [...]string{
 	session.Expired:          "expired",
 	session.ExpiredNoNode:    "no-message-node",
 	session.ExpiredNoRuntime: "no-such-runtime",

@@ -62,7 +62,9 @@ func Link(program string, flags ...string) ([]byte, error) {
 	}
 	defer os.RemoveAll(folder)
 	out := filepath.Join(folder, "module.wasm")
-	command := exec.Command("go", append(append([]string{"build", "-trimpath", "-ldflags=-s -w", "-o", out}, flags...), program)...)
+	// Without the commit's hash and time, the same sources give the same bytes, so browsers keep their cached copy.
+	build := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", out}
+	command := exec.Command("go", append(append(build, flags...), program)...)
 	command.Env = append(os.Environ(), "GOOS=wasip1", "GOARCH=wasm", "CGO_ENABLED=0")
 	if text, err := command.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("module: %s: %w\n%s", program, err, text)
