@@ -20,14 +20,21 @@ func AwaitRefusedLogin(ctx context.Context, p Port, label string) *Error {
 			case <-changed:
 			case <-ctx.Done():
 			}
-		} else if err := p.Ready(ctx); ctx.Err() == nil && ErrorOf(err).Code == Unauthorized {
+			continue
+		}
+		err := p.Ready(ctx)
+		if err == nil {
+			continue
+		}
+		if ctx.Err() == nil && ErrorOf(err).Code == Unauthorized {
 			refusal := *ErrorOf(err)
 			refusal.To = label
 			if p.Node().Renewable {
 				refusal.Reason = "token-refused"
 			}
 			return &refusal
-		} else if err != nil && !Sleep(ctx, p, loginCheckDelay) {
+		}
+		if running := Sleep(ctx, p, loginCheckDelay); !running {
 			break
 		}
 	}

@@ -1,7 +1,7 @@
 import type { HyrouteError } from "../../../base/errors.ts";
 import type { Change, Port } from "../../port.ts";
 import { labelOf } from "../errors.ts";
-import { loginWatch } from "../login-watch.ts";
+import { loginError } from "../login-watch.ts";
 import type { Secret } from "../secret.ts";
 import { earlierChanges, noteChange } from "./earlier.ts";
 import { Eraser } from "./erase.ts";
@@ -19,7 +19,7 @@ export class DetachedLog implements LogChanges {
   readonly #writer: Writer;
   readonly #eraser: Eraser;
   readonly #end: () => void;
-  readonly #watchLogin: () => Promise<void>;
+  readonly #isOutside: boolean;
   #pending = 0;
   #ended = false;
 
@@ -31,6 +31,7 @@ export class DetachedLog implements LogChanges {
     service.expected = true;
     this.#port = port;
     this.#room = room;
+    this.#isOutside = !!outside;
     this.#service = service;
     this.#writer = new Writer(service, envelopes, false, () => undefined, outside);
     this.#writer.holdUntil(earlierChanges(port, room));
@@ -42,9 +43,6 @@ export class DetachedLog implements LogChanges {
       endpoint.close();
       ended();
     };
-    // A change that precedes a join waits as that join does: for as long as another token may come.
-    this.#watchLogin = loginWatch(port, room, (error) => (outside || !port.node().renewable) && this.#stop(error));
-    void this.#watchLogin();
   }
 
   changed(change: Change): void {
@@ -53,8 +51,12 @@ export class DetachedLog implements LogChanges {
       this.#writer.sendAll();
       this.#eraser.sendAll();
     }
-    if (change === "down") void this.#watchLogin();
     if (change === "stop") this.#stop(this.#port.stopped()!);
+  }
+
+  /** A change that precedes a join waits as that join does: for as long as another token may come. */
+  loginRefused(cause: HyrouteError): void {
+    if (this.#isOutside || !this.#port.node().renewable) this.#stop(loginError(this.#port, this.#room, cause));
   }
 
   #stop(error: HyrouteError): void {
