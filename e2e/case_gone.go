@@ -18,10 +18,13 @@ import (
 const (
 	goneFor   = 2 * time.Second // how long a page stays away
 	toldIn    = 5 * time.Second // so soon its peer is told that it went, and what that means for what it sent
-	nodeIn    = time.Second     // so soon it is told by the node that a program is gone whose processes are
 	backIn    = 3 * time.Second // so soon after its return messages are delivered again, each way
 	goneLimit = 2 * time.Minute // beyond the time of the messages: a browser starts again on a busy machine
 )
+
+// nodeIn bounds the time until a page is told that its killed peer is gone. It first waits for an answer on the direct
+// path, and for up to that path's lease of 1.5 s if the peer was slow before, as one that waits for the witness is.
+const nodeIn = 1500*time.Millisecond + time.Second
 
 // way is how a page goes, and how it comes back.
 type way struct {
